@@ -85,6 +85,11 @@ export class JsonSplitter {
     return this.#path === undefined && !this.#hasFoundList;
   }
 
+  /** Whether no object or array is open. */
+  get isBetweenValues(): boolean {
+    return this.#closers.length === 0;
+  }
+
   /** Names an element of the lines that were given last. `number` counts from 1. */
   placeOf(number: number): { readonly name: string; readonly byte: number } {
     const byte = (this.#starts[number - 1 - this.#countBefore] as number) + 1;

@@ -120,20 +120,20 @@ suite('decoding', () => {
     }
   });
 
-  test('without an LF, CR ends lines only in text that ends in CR and is not numbered; else a note says so', async () => {
+  test('without an LF, CR ends lines only in text that ends in CR and has no named format; else a note says so', async () => {
     assert.deepEqual(await read('a\rb\r'), { values: ['a', 'b'], warnings: [] });
     for (const [text, options] of [
       ['10%\r50%\r100%', {}],
       ['a\rb\0\r', {}],
-      ['a\rb\r', { firstPublishingId: 0 }],
-      ['a\r', { firstPublishingId: 0 }],
+      ['a\rb\r', NAMED],
+      ['a\r', NAMED],
       ['{\r"id":1\r}\r', KEYED],
     ] as const) {
       const { values, warnings } = await read(text, options);
       assert.deepEqual([values, warnings.length], [[text], 1]);
       assert.match(warnings.join(), /kept as one line with CRs/);
     }
-    assert.deepEqual(await read('a\r', { firstPublishingId: 0, crlf: true }), { values: ['a'], warnings: [] });
+    assert.deepEqual(await read('a\r', { ...NAMED, crlf: true }), { values: ['a'], warnings: [] });
   });
 
   test('text that cannot be one line is split at CR, with a note unless all its lines end so', async () => {
@@ -380,7 +380,7 @@ suite('forms', () => {
     await refused('[{"id":1},{"i', [], /a JSON array/);
   });
 
-  test('under a named format, only a line of several objects is rejected, wherever it is', async () => {
+  test('under a named format, a line is a line', async () => {
     for (const text of [
       '[{"id":1}]',
       '{"a":[{}]}',
@@ -390,10 +390,29 @@ suite('forms', () => {
     ]) {
       assert.deepEqual(await read(text, NAMED), { values: text.split('\n'), warnings: [] });
     }
+  });
+
+  test('a line of several objects is refused only as the first line of an input without a format', async () => {
     for (const glued of [lines.join(''), lines.join(' ')]) {
-      await refused(`${glued}\na\n`, [], /line 1: .*several JSON values/, NAMED);
-      await refused(`a\n${glued}\nb\n`, ['a'], /line 2: .*several JSON values/, NAMED);
+      await refused(`${glued}\na\n`, [], /line 1: .*several JSON values.*LINES/);
+      assert.deepEqual(await read(`${glued}\na\n`, NAMED), { values: [glued, 'a'], warnings: [] });
+      for (const options of [{}, NAMED])
+        assert.deepEqual(await read(`a\n${glued}\nb\n`, options), { values: ['a', glued, 'b'], warnings: [] });
     }
+  });
+
+  test('JSON lines behind an object that spans lines are stored at once, with that object', async () => {
+    const values = ['{', '  "port": 1', '}', '{"id":1}'];
+    const counts: number[] = [];
+    const chunks = values.map((line) => Buffer.from(`${line}\n`));
+    const outcome = await outcomeOf(chunks, {}, (sofar) => counts.push(sofar.values.length));
+    assert.deepEqual([outcome, counts], [{ values, warnings: [] }, [0, 0, 0, 4]]);
+  });
+
+  test('whole lines that are held back are stored when the input is stopped', async () => {
+    const signal = AbortSignal.abort();
+    const outcome = await outcomeOf([Buffer.from('{\n"port": 1\n}\n{"i')], { signal }, () => signal.throwIfAborted());
+    assert.deepEqual(outcome, { values: ['{', '"port": 1', '}'], warnings: [] });
   });
 
   test('an element that is rejected is named with its byte, and a wrapper with its path', async () => {
@@ -476,7 +495,6 @@ suite('rejects', () => {
         assert.deepEqual(await sorted([bad, ...good, ''].join('\n'), KEYED), [good, `${bad}\n`]);
       }
     }
-    assert.deepEqual(await sorted('{"a":1}{"a":2}\nb\n', {}), [['b'], '{"a":1}{"a":2}\n']);
   });
 
   test('take all of a line that is too long, wherever it is, and a resumed import skips it', async () => {

@@ -11,14 +11,14 @@ const GZIP = { ...BYTES, 'content-encoding': 'gzip' };
 
 test('a content encoding is undone, also for raw lines and one record, which is otherwise as it is', async (t) => {
   const client = await served(t);
-  const body = gzipSync('\ufeffa\rb\r');
+  const body = gzipSync('\ufeffa\nb');
   for (const query of ['&format=lines', '&format=lines&raw=true', '']) {
     await client.ask('POST', PATH + query, { headers: GZIP, body });
   }
   await client.ask('POST', PATH, { headers: BYTES, body });
   const stream = await client.store.stream('s');
-  assert.deepEqual(await texts(stream.read({ limit: 4 })), ['a', 'b', '\ufeffa\rb\r', '\ufeffa\rb\r']);
-  assert.deepEqual((await stream.get(4))?.value, body);
+  assert.deepEqual(await texts(stream.read({ limit: 5 })), ['a', 'b', '\ufeffa', 'b', '\ufeffa\nb']);
+  assert.deepEqual((await stream.get(5))?.value, body);
 });
 
 test('the limit of a body holds for what it is decompressed to', async (t) => {

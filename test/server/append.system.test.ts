@@ -268,12 +268,11 @@ suite('refusals', () => {
     }
   });
 
-  test('a record line that is too large is refused before its end, and one that only looks so is stored', async (t) => {
-    const client = await served(t, {}, { wal: { slots: 2, slotBytes: 2 ** 24 }, maxRecordBytes: 2 ** 23 });
+  test('a record line that is too long is refused before its end', async (t) => {
+    const client = await served(t, { maxLineBytes: 1_000 });
     const request = client.start('POST', CREATE, LINES).on('error', () => undefined);
     const answer = answerOf(request);
-    request.write(`${JSON.stringify({ value: '\0\0\0"'.repeat(2 ** 21) })}\n{"value":"a"${' '.repeat(34e6)}}\n`);
-    request.write(`{"value":"${'x'.repeat(34e6)}`);
+    request.write(`{"value":"a"}\n{"value":"b"}\n{"value":"${'x'.repeat(1_000)}`);
     const { status, code } = await answer;
     request.destroy();
     assert.deepEqual([status, code, (await values(client)).length], [413, 'ERR_MILLRACE_RECORD_TOO_LARGE', 2]);

@@ -88,11 +88,7 @@ export async function appendInput(
   }
   try {
     const lineOptions = await lineOptionsOf(options, warn, (text, names) => account?.useHeader(text, names));
-    await appendLines(watched(), memory, appender, { ...lineOptions, maxAge, ledger: account?.ledger }).catch(
-      (error: unknown) => {
-        if (!signal.aborted || error !== signal.reason) throw error;
-      },
-    );
+    await appendLines(watched(), memory, appender, { ...lineOptions, maxAge, ledger: account?.ledger, signal });
     await appender.finish();
   } finally {
     close?.();

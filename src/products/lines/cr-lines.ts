@@ -1,7 +1,7 @@
 /**
  * Text whose lines end with CR alone gets LF. Inside a line, as of a progress bar, a CR ends nothing: so it counts only
- * in text that has no LF and ends in CR, or that could not be stored as one line anyway. Until that is known, the first
- * line is held back, which is not whole yet in any case.
+ * in text that could not be stored as one line anyway, or that has no named format, no LF, and a CR at its end. Until
+ * that is known, the first line is held back, which is not whole yet in any case.
  */
 import { ByteCollector } from './byte-collector.ts';
 import { isJson, type Warn } from '../../text/input-forms.ts';
@@ -14,11 +14,10 @@ export interface CrOptions {
   readonly maxLineBytes: number;
   /** Whether each line has to be JSON. */
   readonly isParsed: boolean;
-  /**
-   * The sender has numbered the lines, and one more would take the number of the next. CR then ends lines only in text
-   * that could not be stored otherwise.
-   */
+  /** Whether each line takes a publishing id. */
   readonly isNumbered: boolean;
+  /** Whoever names a format may send any line alone and without its LF. */
+  readonly isFormatAssumed: boolean;
   /** Whether a CR at the end of a line is removed. */
   readonly crlf: boolean;
   readonly warn: Warn;
@@ -94,10 +93,10 @@ export class CrLines {
 
   /** Of a whole input with CR and without LF. In JSON, a CR can also be white space. */
   #isOneLine(text: Buffer): boolean {
-    const { isParsed, isNumbered, crlf, maxLineBytes } = this.#options;
+    const { isParsed, isFormatAssumed, crlf, maxLineBytes } = this.#options;
     if (isParsed && text.indexOf(CARRIAGE_RETURN) < text.length - 1) return isJson(text);
     if (text.at(-1) !== CARRIAGE_RETURN) return text.length <= maxLineBytes;
-    return isNumbered && text.length - (crlf ? 1 : 0) <= maxLineBytes;
+    return !isFormatAssumed && text.length - (crlf ? 1 : 0) <= maxLineBytes;
   }
 
   #translated(chunk: Buffer): Buffer {

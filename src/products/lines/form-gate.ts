@@ -1,11 +1,11 @@
 /**
  * Refuses an input without a named format that is JSON, but not one value per line. A program's output may only begin
- * like that, so such lines are held until one of them shows that the text is no JSON.
+ * like that, so such lines are held until one of them is no JSON, or is a JSON line of its own.
  */
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { PackedValues } from '../../internal.ts';
 import { KIB } from '../../limits/limits.ts';
-import { jsonFormOf, type OptionNames } from '../../text/input-forms.ts';
+import { gluedAdvice, isJson, jsonFormOf, type OptionNames } from '../../text/input-forms.ts';
 import { refuse } from '../../text/json-line.ts';
 import { afterSpace } from '../../text/json-scanner.ts';
 import { JsonSplitter } from '../../text/json-splitter.ts';
@@ -48,6 +48,11 @@ export class FormGate {
     // An object that a crash has cut off can seem to go on in the one line behind it.
     const isTorn = this.#filledLines <= 2 && this.#splitter?.isSequence === true && this.#splitter.heldBytes > 0;
     if (this.#suspicion !== undefined && !isTorn) throw this.#suspicion;
+    return this.release();
+  }
+
+  /** Gives up its suspicion, and returns what it holds. */
+  release(): PackedValues[] {
     this.#suspicion = undefined;
     return this.#held.splice(0);
   }
@@ -74,6 +79,8 @@ export class FormGate {
     if (!this.#isParsed && READ_OUTPUT.test(line.toString('latin1', 0, HEAD_BYTES))) {
       throw refusal(`the input is the output of a read: ${records} copies its keys, timestamps and values`);
     }
+    const glued = this.#isParsed ? undefined : gluedAdvice(line, this.#names);
+    if (glued !== undefined) throw refusal(glued);
     const form = jsonFormOf(line, this.#names);
     if (form === undefined || (this.#isParsed && form.kind === 'whole object')) return;
     if (form.kind === 'spanning') this.#splitter = new JsonSplitter(undefined, Infinity);
@@ -82,7 +89,7 @@ export class FormGate {
 
   /** Whether the text is still JSON that spans lines. */
   #goesOn(line: Buffer): boolean {
-    if (this.#splitter === undefined) return false;
+    if (this.#splitter === undefined || (this.#splitter.isBetweenValues && isJson(line))) return false;
     try {
       for (const part of [LINE_END, line]) Array.from(this.#splitter.push(part));
       return true;

@@ -7,11 +7,9 @@ import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormGate } from './form-gate.ts';
 import { LineCutter, type LongLine } from './line-cutter.ts';
 import { LineLedger } from './line-ledger.ts';
-import { refuse } from '../../text/json-line.ts';
 import type { LineReader } from '../../text/line-reader.ts';
 import { type KernelReader, type Stretch, unsure } from '../../text/kernel-reader.ts';
 import type { TableShape } from '../../text/table-shape.ts';
-import type { LineMeter } from './record-meter.ts';
 
 /** Headers and column names, which every record gets, can make a chunk of short lines thousands of times its size. */
 const BYTES_AT_ONCE: number = MIB;
@@ -49,7 +47,6 @@ export interface LineOptions {
   readonly maxLineBytes: number;
   /** How far a line that is too long is read to report its size. Default: not at all. */
   readonly measuredBytes?: number;
-  readonly meter?: LineMeter | undefined;
   /** Of `\r\n` at the end of a line neither is part of it. Default: the carriage return is. */
   readonly trim?: boolean;
   /** Makes the records of lines. Default lines as they are, which takes a small part of the time. */
@@ -58,8 +55,6 @@ export interface LineOptions {
   readonly kernel?: KernelReader | undefined;
   /** Lines pass it before they become records. */
   readonly gate?: FormGate | undefined;
-  /** Finds those to reject among lines from the number `first` on: their problems, by their index. */
-  readonly check?: ((lines: PackedValues, first: number) => readonly [number, string][]) | undefined;
   /** As for the `LineCutter`. */
   readonly jsonAdvice?: string | undefined;
   /** Default: no line is skipped, and the first that is rejected ends the input. */
@@ -73,7 +68,6 @@ export class LineAppender {
   readonly #cutter: LineCutter;
   readonly #reader: LineReader | undefined;
   readonly #gate: FormGate | undefined;
-  readonly #check: LineOptions['check'];
   readonly #maxLineBytes: number;
   readonly #ledger: LineLedger;
   readonly #table: Table | undefined;
@@ -85,12 +79,11 @@ export class LineAppender {
 
   /** Others may use the memory while a call waits. */
   constructor(memory: LineMemory, appender: BoundedAppender, options: LineOptions) {
-    const { maxLineBytes, measuredBytes, trim, reader, meter, jsonAdvice } = options;
+    const { maxLineBytes, measuredBytes, trim, reader, jsonAdvice } = options;
     this.#appender = appender;
-    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, meter, jsonAdvice);
+    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, jsonAdvice);
     this.#reader = reader;
     this.#gate = options.gate;
-    this.#check = options.check;
     this.#maxLineBytes = maxLineBytes;
     this.#ledger = options.ledger ?? new LineLedger();
     this.#table = options.table;
@@ -115,39 +108,26 @@ export class LineAppender {
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
     for (const lines of this.#cutter.end()) await this.#pass(lines);
-    for (const lines of this.#gate?.settle() ?? []) await this.#appendChecked(lines);
+    for (const lines of this.#gate?.settle() ?? []) await this.#append(lines);
     if (this.#table !== undefined) await this.#appendSteps(this.#stageRows(this.#table.end()));
+  }
+
+  /** Appends the whole lines that wait at the gate, when the input is stopped before its end. */
+  async stop(): Promise<void> {
+    for (const lines of this.#gate?.release() ?? []) await this.#append(lines);
   }
 
   async #pass(part: PackedValues | LongLine): Promise<void> {
     if (part instanceof PackedValues) {
-      for (const lines of this.#gate?.pass(part) ?? [part]) await this.#appendChecked(lines);
+      for (const lines of this.#gate?.pass(part) ?? [part]) await this.#append(lines);
       return;
     }
     // Such a line may open or close a quote, so nobody knows where the next row begins.
     if (this.#table !== undefined) throw part.reason;
     const held = this.#gate?.settle(part.text.subarray(0, this.#maxLineBytes)) ?? [];
-    for (const lines of held) await this.#appendChecked(lines);
-    this.#reject(part.text, part.reason, part.isLast);
-  }
-
-  async #appendChecked(given: PackedValues): Promise<void> {
-    const problems = this.#check?.(given, this.#nextLine) ?? [];
-    if (problems.length === 0) return this.#append(given);
-    const lines = given.kept();
-    let start = 0;
-    for (const [index, problem] of problems) {
-      await this.#append(sliceOf(lines, start, index));
-      this.#reject(untrimmed(lines, index), refuse(this.#nextLine, problem), true);
-      start = index + 1;
-    }
-    await this.#append(sliceOf(lines, start, lines.length));
-  }
-
-  /** The next line, or a part of it. */
-  #reject(text: Buffer, reason: Error, isLast: boolean): void {
-    if (this.#nextLine >= this.#ledger.fromLine) this.#ledger.reject(text, reason, isLast);
-    if (isLast) this.#ledger.reach((this.#nextLine += 1));
+    for (const lines of held) await this.#append(lines);
+    if (this.#nextLine >= this.#ledger.fromLine) this.#ledger.reject(part.text, part.reason, part.isLast);
+    if (part.isLast) this.#ledger.reach((this.#nextLine += 1));
   }
 
   #append(all: PackedValues): Promise<void> {

@@ -5,7 +5,6 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { PackedValues } from '../../internal.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
-import type { LineMeter } from './record-meter.ts';
 
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
@@ -24,7 +23,6 @@ export class LineCutter {
   readonly #maxLineBytes: number;
   readonly #measuredBytes: number;
   readonly #trim: boolean;
-  readonly #meter: LineMeter | undefined;
   readonly #jsonAdvice: string | undefined;
   /** The beginning of a line whose end has not arrived. */
   readonly #pending: ByteCollector = new ByteCollector();
@@ -42,11 +40,9 @@ export class LineCutter {
     maxLineBytes: number,
     trim: boolean,
     measuredBytes: number = maxLineBytes,
-    meter?: LineMeter,
     jsonAdvice?: string,
   ) {
     this.#jsonAdvice = jsonAdvice;
-    this.#meter = meter;
     this.#memory = memory;
     this.#maxLineBytes = maxLineBytes;
     this.#measuredBytes = measuredBytes;
@@ -130,8 +126,7 @@ export class LineCutter {
     if (this.#overflow === undefined) {
       this.#pending.push(part);
       const trimmed = this.#trim && part.at(-1) === CARRIAGE_RETURN ? 1 : 0;
-      if (this.#pending.length - trimmed <= this.#measuredBytes)
-        return this.#meter?.(this.#pending.bytes, this.#lines + 1);
+      if (this.#pending.length - trimmed <= this.#measuredBytes) return;
       text = this.#pending.take();
     }
     yield { text, reason: (this.#overflow ??= this.#lineTooLong(text)), isLast: false };

@@ -5,22 +5,13 @@ import type { BoundedAppender } from './bounded-appender.ts';
 import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
 import { FormGate } from './form-gate.ts';
-import {
-  generalAdvice,
-  gluedAdvice,
-  innerAdvice,
-  isJson,
-  type OptionNames,
-  type Warn,
-} from '../../text/input-forms.ts';
+import { generalAdvice, innerAdvice, isJson, type OptionNames, type Warn } from '../../text/input-forms.ts';
 import { JsonSplitter } from '../../text/json-splitter.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { gluedLines } from './glued-lines.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
 import { KernelReader } from '../../text/kernel-reader.ts';
 import { type LastId, type LineReader, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
-import { recordMeter } from './record-meter.ts';
 
 export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledger' | 'table'> {
   /** With the format `json`, the path of the array that holds the records. */
@@ -32,6 +23,8 @@ export interface LineInputOptions extends ReaderOptions, Pick<LineOptions, 'ledg
   /** Of `\r\n` at the end of a line neither is part of it. */
   readonly crlf: boolean;
   readonly maxLineBytes: number;
+  /** The input throws its reason when the user stops it. That is no fault, and only the whole lines are stored. */
+  readonly signal?: AbortSignal;
   /** Limits what compressed input expands to. */
   readonly bound?: (chunks: Chunks) => Chunks;
   /**
@@ -51,12 +44,17 @@ export async function appendLines(
   appender: BoundedAppender,
   options: LineInputOptions,
 ): Promise<void> {
-  const { format, raw, names, warn, pace, ledger } = options;
+  const { format, raw, names, warn, pace, ledger, signal } = options;
   const sink = (format === 'json' ? elementSink : lineSink)(memory, appender, options);
   const heldBytes = (): number => sink.heldBytes();
   const isLines = format !== 'json' && options.isFormatAssumed !== true;
-  for await (const chunk of raw ? input : await decoded(input, names, options.bound, isLines))
-    await pace(sink.push(chunk), heldBytes);
+  try {
+    for await (const chunk of raw ? input : await decoded(input, names, options.bound, isLines))
+      await pace(sink.push(chunk), heldBytes);
+  } catch (error) {
+    if (signal?.aborted === true && error === signal.reason) return pace(sink.lines.stop(), heldBytes);
+    throw error;
+  }
   await pace(sink.end(), heldBytes);
   const { count } = sink.lines;
   if (ledger !== undefined && count + 1 < ledger.fromLine) {
@@ -75,35 +73,27 @@ interface Sink {
 
 function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineInputOptions): Sink {
   const { format, raw, crlf, names, warn, ledger, table, isFormatAssumed = false } = options;
-  // Each line gets a publishing id, so CR ends lines only in text that could not be stored otherwise.
   const isNumbered = options.firstPublishingId !== undefined;
   const maxValueBytes = Math.min(options.maxLineBytes, options.maxRecordBytes);
   const maxLineBytes = format === 'lines' ? maxValueBytes : options.maxLineBytes;
   const isParsed = table !== undefined || parsesLines(options);
   const mayBeJson = !raw && table === undefined && (ledger?.fromLine ?? 1) === 1;
-  // A client may cut its lines into requests anywhere, so under a named format all lines are treated alike.
-  const check: LineOptions['check'] = (lines, first) => {
-    if (!isFormatAssumed) return gluedLines(lines, names);
-    const advice = first === 1 ? gluedAdvice(lines.value(0), names) : undefined;
-    return advice === undefined ? [] : [[0, advice]];
-  };
   const lastId: LastId = { id: undefined };
   const reader = lineReader(options, isParsed, lastId);
   const lines = new LineAppender(memory, appender, {
     maxLineBytes,
     measuredBytes: Math.min(options.maxLineBytes, Math.max(LARGE_BODY_BYTES, maxLineBytes)),
-    // A ledger may skip such a line, or set it aside whole.
-    meter: format === 'records' && ledger === undefined ? recordMeter(options.maxRecordBytes) : undefined,
     trim: crlf && table === undefined,
     reader: reader && isParsed && table === undefined ? advising(reader, names) : reader,
     kernel: reader && KernelReader.of(options, lastId),
     ledger,
     table,
     gate: mayBeJson && isFormatAssumed ? new FormGate(names, isParsed) : undefined,
-    check: raw || isParsed ? undefined : check,
     jsonAdvice: mayBeJson ? generalAdvice(names) : undefined,
   });
-  const crLines = raw ? undefined : new CrLines({ maxLineBytes: maxValueBytes, isParsed, isNumbered, crlf, warn });
+  const crLines = raw
+    ? undefined
+    : new CrLines({ maxLineBytes: maxValueBytes, isParsed, isNumbered, isFormatAssumed, crlf, warn });
   return {
     lines,
     heldBytes: () => lines.pendingBytes + (crLines?.heldBytes ?? 0),
