@@ -182,8 +182,8 @@ export class FrameAppender {
   }
 
   /**
-   * As `append`, for an unchecked key and value, without a copy of the key. Returns false, with nothing appended, unless
-   * the key is ASCII, the value is bytes, and the record is sure to be valid and extends the open frame.
+   * As `append`, for an unchecked key and value, without a copy of the key. Returns false, with nothing appended,
+   * unless the key is ASCII, the value is bytes, and the record is sure to be valid and extends the open frame.
    */
   extendKeyed(
     stream: WritableStreamState,

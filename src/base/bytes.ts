@@ -64,7 +64,7 @@ const SET_BYTES_MAX = 24;
 
 /**
  * Copies `source` to `at` in shared memory, which `target` and `view` cover from its start. There, `set` moves single
- * bytes unless both ends lie alike to 8 bytes. `Buffer.copy` is one `memcpy`, but its call costs as much as 100 of them.
+ * bytes unless both ends lie alike to 8 bytes. `Buffer.copy` is one `memcpy`, but its call pays only for long sources.
  */
 export function copyInto(target: Buffer, view: DataView, at: number, source: Uint8Array): void {
   const { length } = source;

@@ -79,7 +79,7 @@ export interface FlushedSegment {
   readonly truncations: readonly (StreamTruncation & { readonly streamId: number })[];
 }
 
-/** Writes the segment, and calls `pause` between the chunks of a run. Nothing is left in the object store when it rejects. */
+/** Writes the segment, with a `pause` between a run's chunks. Nothing is left in the object store if it rejects. */
 export async function runFlushJob(job: FlushJob, objects: ObjectStore, pause?: () => void): Promise<FlushedSegment> {
   const { bytes, groups } = framesOf(job);
   const view = viewOf(bytes);

@@ -119,12 +119,18 @@ export function writeRecord(
 }
 
 /** As `writeRecord`, with a key of text. Returns -1 unless the key is ASCII, and the record then means nothing. */
-export function writeAsciiKeyed(memory: FrameMemory, at: number, key: string, value: Uint8Array, delta: number): number {
+export function writeAsciiKeyed(
+  memory: FrameMemory,
+  at: number,
+  key: string,
+  value: Uint8Array,
+  timestampDelta: number,
+): number {
   if (!writeAscii(memory.view, at + 12, key)) return -1;
   const { words } = memory;
   words[at >>> 2] = value.length;
   words[(at >>> 2) + 1] = key.length;
-  words[(at >>> 2) + 2] = delta;
+  words[(at >>> 2) + 2] = timestampDelta;
   memory.set(value, at + 12 + key.length);
   return padRecord(memory.bytes, at, at + 12 + key.length + value.length);
 }

@@ -95,7 +95,7 @@ export function gluedAdvice(line: Buffer, names: OptionNames): string | undefine
   if (!NEXT_OBJECT.test(line.toString('latin1', position, position + HEAD_BYTES)) || !isJson(value)) return undefined;
   const wrapped = wrappedIn(value);
   const option = wrapped?.isPlain === true ? pathOption(wrapped, names) : names.json;
-  return `there are several JSON values on a line: use ${option}`;
+  return `there are several JSON values on a line: use ${option}; ${names.raw} stores each line as it is`;
 }
 
 /** For JSON of which only the beginning is known. */

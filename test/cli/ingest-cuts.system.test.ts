@@ -20,19 +20,7 @@ const LOOKALIKES: readonly string[] = [
   ...[{ order: { lines: [{ sku: 'flour' }] } }, { samples }, samples, Array(384).fill(0.5), []].map((value) =>
     JSON.stringify(value),
   ),
-  ...[
-    '{',
-    '[',
-    '}',
-    '  port: 3000,',
-    '{"id":1,',
-    '{"id":1},{"id":2}',
-    '{"a":1}{"b":2}',
-    '',
-    ' ',
-    '10%\r50%\r',
-    'windows\r',
-  ],
+  ...['{', '[', '}', '  port: 3000,', '{"id":1,', '{"id":1},{"id":2}', '', ' ', '10%\r50%\r', 'windows\r'],
   ...['{"offset":0,"timestamp":5,"key":null,"value":"v"}', 'a\0b\0c\0d\0e\0f\0g', '\x16\x03\x04\x10\x11\x12\x13'],
 ];
 const plainLine = fc.oneof(fc.constantFrom(...LOOKALIKES), fc.json(), fc.string({ unit: 'grapheme' }));

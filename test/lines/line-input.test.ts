@@ -392,12 +392,11 @@ suite('forms', () => {
     }
   });
 
-  test('a line of several objects is refused only as the first line of an input without a format', async () => {
+  test('a line of several objects is rejected anywhere under a named format, and otherwise as the first', async () => {
     for (const glued of [lines.join(''), lines.join(' ')]) {
-      await refused(`${glued}\na\n`, [], /line 1: .*several JSON values.*LINES/);
-      assert.deepEqual(await read(`${glued}\na\n`, NAMED), { values: [glued, 'a'], warnings: [] });
-      for (const options of [{}, NAMED])
-        assert.deepEqual(await read(`a\n${glued}\nb\n`, options), { values: ['a', glued, 'b'], warnings: [] });
+      for (const options of [{}, NAMED]) await refused(`${glued}\na\n`, [], /line 1: .*several JSON values/, options);
+      await refused(`a\n${glued}\nb\n`, ['a'], /line 2: .*several JSON values/, NAMED);
+      assert.deepEqual(await read(`a\n${glued}\nb\n`), { values: ['a', glued, 'b'], warnings: [] });
     }
   });
 

@@ -7,6 +7,7 @@ import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormGate } from './form-gate.ts';
 import { LineCutter, type LongLine } from './line-cutter.ts';
 import { LineLedger } from './line-ledger.ts';
+import { refuse } from '../../text/json-line.ts';
 import type { LineReader } from '../../text/line-reader.ts';
 import { type KernelReader, type Stretch, unsure } from '../../text/kernel-reader.ts';
 import type { TableShape } from '../../text/table-shape.ts';
@@ -55,6 +56,8 @@ export interface LineOptions {
   readonly kernel?: KernelReader | undefined;
   /** Lines pass it before they become records. */
   readonly gate?: FormGate | undefined;
+  /** Finds the lines to reject: their problems, by their index. */
+  readonly check?: ((lines: PackedValues) => readonly [number, string][]) | undefined;
   /** As for the `LineCutter`. */
   readonly jsonAdvice?: string | undefined;
   /** Default: no line is skipped, and the first that is rejected ends the input. */
@@ -68,6 +71,7 @@ export class LineAppender {
   readonly #cutter: LineCutter;
   readonly #reader: LineReader | undefined;
   readonly #gate: FormGate | undefined;
+  readonly #check: LineOptions['check'];
   readonly #maxLineBytes: number;
   readonly #ledger: LineLedger;
   readonly #table: Table | undefined;
@@ -84,6 +88,7 @@ export class LineAppender {
     this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, jsonAdvice);
     this.#reader = reader;
     this.#gate = options.gate;
+    this.#check = options.check;
     this.#maxLineBytes = maxLineBytes;
     this.#ledger = options.ledger ?? new LineLedger();
     this.#table = options.table;
@@ -119,15 +124,33 @@ export class LineAppender {
 
   async #pass(part: PackedValues | LongLine): Promise<void> {
     if (part instanceof PackedValues) {
-      for (const lines of this.#gate?.pass(part) ?? [part]) await this.#append(lines);
+      for (const lines of this.#gate?.pass(part) ?? [part]) await this.#appendChecked(lines);
       return;
     }
     // Such a line may open or close a quote, so nobody knows where the next row begins.
     if (this.#table !== undefined) throw part.reason;
     const held = this.#gate?.settle(part.text.subarray(0, this.#maxLineBytes)) ?? [];
     for (const lines of held) await this.#append(lines);
-    if (this.#nextLine >= this.#ledger.fromLine) this.#ledger.reject(part.text, part.reason, part.isLast);
-    if (part.isLast) this.#ledger.reach((this.#nextLine += 1));
+    this.#reject(part.text, part.reason, part.isLast);
+  }
+
+  async #appendChecked(given: PackedValues): Promise<void> {
+    const problems = this.#check?.(given) ?? [];
+    if (problems.length === 0) return this.#append(given);
+    const lines = given.kept();
+    let start = 0;
+    for (const [index, problem] of problems) {
+      await this.#append(sliceOf(lines, start, index));
+      this.#reject(untrimmed(lines, index), refuse(this.#nextLine, problem), true);
+      start = index + 1;
+    }
+    await this.#append(sliceOf(lines, start, lines.length));
+  }
+
+  /** The next line, or a part of it. */
+  #reject(text: Buffer, reason: Error, isLast: boolean): void {
+    if (this.#nextLine >= this.#ledger.fromLine) this.#ledger.reject(text, reason, isLast);
+    if (isLast) this.#ledger.reach((this.#nextLine += 1));
   }
 
   #append(all: PackedValues): Promise<void> {

@@ -9,6 +9,7 @@ import { generalAdvice, innerAdvice, isJson, type OptionNames, type Warn } from 
 import { JsonSplitter } from '../../text/json-splitter.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { gluedLines } from './glued-lines.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
 import { KernelReader } from '../../text/kernel-reader.ts';
 import { type LastId, type LineReader, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
@@ -89,6 +90,8 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
     ledger,
     table,
     gate: mayBeJson && isFormatAssumed ? new FormGate(names, isParsed) : undefined,
+    // A client may cut its lines into requests anywhere, so under a named format all lines are checked alike.
+    check: raw || isParsed || isFormatAssumed ? undefined : (given) => gluedLines(given, names),
     jsonAdvice: mayBeJson ? generalAdvice(names) : undefined,
   });
   const crLines = raw
