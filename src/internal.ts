@@ -45,7 +45,14 @@ export { isInFeed } from './record/feed-definition.ts';
 export { namingWayOut } from './stream/trim-options.ts';
 
 // Consumers: their offsets, those that a product keeps itself, and how many the statistics list.
-export { changeOffsets, isFeed, type OffsetChanges, ownedOffset, trackingStreamOf } from './stream/offset-changes.ts';
+export {
+  changeOffsets,
+  checkRewind,
+  isFeed,
+  type OffsetChanges,
+  ownedOffset,
+  trackingStreamOf,
+} from './stream/offset-changes.ts';
 export type { ExternalPosition, PositionSource } from './store/stats/external-consumers.ts';
 export { LAG_SERIES_MAX } from './store/stats/lag-gauge.ts';
 

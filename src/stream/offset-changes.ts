@@ -21,14 +21,12 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
   const { subject, place } = termsOf(stream.name);
   const set = new Map(Object.entries(changes.set));
   const deleted = new Set(changes.delete);
-  // The consumer of a feed goes on behind removed records.
-  const { firstOffset, nextOffset } =
-    source instanceof Feed ? { firstOffset: 0, nextOffset: (await source.info()).nextPosition } : await source.info();
+  const nextOffset = source instanceof Feed ? (await source.info()).nextPosition : (await source.info()).nextOffset;
   for (const [reference, offset] of set) {
     checkReference(reference);
     checkOffset(offset, place);
     if (offset >= nextOffset) throw beyondLast(stream.name, offset, nextOffset - 1);
-    if (offset + 1 < firstOffset && !deleted.has(reference)) throw belowStart(stream.name, offset, firstOffset);
+    if (!deleted.has(reference)) await checkRewind(source, reference, offset);
   }
   for (const reference of deleted) {
     if (set.delete(reference) || (await stream.hasOffset(reference))) continue;
@@ -50,6 +48,14 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
   // Deletions go first to make room in a stream that is at its limit of consumers.
   for (const reference of deleted) await stream.deleteOffset(reference);
   for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
+}
+
+/** Refuses a step back to a removed record. A first or higher offset may be progress that a trim has overtaken. */
+export async function checkRewind(source: Stream | Feed, reference: string, offset: number): Promise<void> {
+  // The consumer of a feed goes on behind removed records.
+  if (source instanceof Feed || offset >= ((await source.storedOffset(reference, undefined)) ?? -Infinity)) return;
+  const { firstOffset } = await source.info();
+  if (offset + 1 < firstOffset) throw belowStart(source.name, offset, firstOffset);
 }
 
 /** The error with which `storeOffset` would refuse to move a consumer that runs in this store. */

@@ -15,22 +15,23 @@ test('deleting an overtaken consumer succeeds once', async (t) => {
   assert.equal((await client.ask('DELETE', `${CONSUMERS}/late`)).status, 404);
 });
 
-test('a move below the start is refused, but not the progress of a consumer that a trim has overtaken', async (t) => {
+test('a step back below the start is refused, but not the progress of a consumer that a trim has overtaken', async (t) => {
   const client = await served(t);
   const stream = await client.store.stream('s');
   await stream.appendMany(Array<string>(10).fill('a'));
   await Promise.all([stream.storeOffset('done', 9), stream.storeOffset('slow', 1), stream.trim(5)]);
   for (const [method, path, json] of [
     ['PUT', '/done', { offset: 3 }],
-    ['PUT', '/new', { offset: 0 }],
-    ['PATCH', '', { set: { done: 4, slow: 3 } }],
+    ['PUT', '/done?durable=false', { offset: 0 }],
+    ['PATCH', '', { set: { done: 4, slow: 0 } }],
   ] as const) {
     const { status, text } = await client.ask(method, CONSUMERS + path, { json });
     assert.deepEqual([status, /set 4 or more.*--delete/.test(text)], [416, true], text);
   }
   assert.deepEqual(await stream.offsets(), [{ reference: 'done', offset: 9, lag: 0 }]);
-  for (const [path, offset] of Object.entries({ '/slow': 2, '/new?durable=false': 0, '/done': 4 }))
+  for (const [path, offset] of Object.entries({ '/slow': 2, '/new': 0, '/done': 4 }))
     assert.equal((await client.ask('PUT', CONSUMERS + path, { json: { offset } })).status, 200, path);
+  assert.equal((await client.ask('PATCH', CONSUMERS, { json: { set: { slow: 3, first: 1 } } })).status, 200);
 });
 
 test('offsets are set and deleted together, and a request with one fault changes none', async (t) => {

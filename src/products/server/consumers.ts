@@ -1,8 +1,7 @@
 /** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
 import type { ConsumerOffset, Feed, Stream } from '../../index.ts';
-import { changeOffsets, isFeed, LAG_SERIES_MAX, ownedOffset, rangeOf, trackingStreamOf } from '../../internal.ts';
+import { changeOffsets, checkRewind, isFeed, LAG_SERIES_MAX, ownedOffset, trackingStreamOf } from '../../internal.ts';
 import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
-import { belowStart } from '../../errors/offset-checks.ts';
 import { objectOf } from './body.ts';
 import { feedOf, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -63,17 +62,10 @@ export async function putConsumer(exchange: Exchange): Promise<void> {
     // A handler's request may arrive when its consumer has stored that offset.
     if (ownedOffset(stream, reference, offset) !== undefined && (await stream.queryOffset(reference)) === offset)
       return;
-    if (durable && !isFeed(source)) await exchange.patiently(checkMove(source, reference, offset));
+    await exchange.patiently(checkRewind(source, reference, offset));
     await exchange.patiently(stream.storeOffset(reference, offset, { durable }));
   });
   exchange.json({ reference, offset });
-}
-
-/** A step forward is a consumer's progress, which a trim may have overtaken. */
-async function checkMove(stream: Stream, reference: string, offset: number): Promise<void> {
-  const { firstOffset } = await rangeOf(stream);
-  if (offset + 1 >= firstOffset || offset >= ((await stream.storedOffset(reference, undefined)) ?? Infinity)) return;
-  throw belowStart(stream.name, offset, firstOffset);
 }
 
 export async function deleteConsumer(exchange: Exchange): Promise<void> {
