@@ -71,11 +71,11 @@ suite('settings in a body', () => {
     });
   });
 
-  test('must have a unit where a number could be meant in another one', async (t) => {
+  test('must have a unit where a number is whole days in seconds', async (t) => {
     const client = await served(t);
     const put = (retention: object) => client.ask('PUT', '/v1/streams/s', { json: { retention } });
-    const ages = [30, 3_600, 86_400, 604_800, 2_592_000, 315_360_000, '604800000'].map((maxAge) => ({ maxAge }));
-    for (const retention of [...ages, { maxBytes: 10 }, { maxBytes: '1G' }]) {
+    const ages = [86_400, 604_800, 2_592_000, 31_536_000, '604800000'].map((maxAge) => ({ maxAge }));
+    for (const retention of [...ages, { maxBytes: '10' }, { maxBytes: '1G' }]) {
       const { status, text } = await put(retention);
       assert.deepEqual([status, /retention.max\w+ cannot be .*unit/.test(text)], [400, true], text);
     }
@@ -84,17 +84,18 @@ suite('settings in a body', () => {
     for (const maxAge of [90_000, 3_600_000, 999_999_999]) assert.equal((await put({ maxAge })).status, 200);
   });
 
-  test('are taken as the server has returned them', async (t) => {
+  test('are taken as the server has returned them, also after an operator has changed them', async (t) => {
     const client = await served(t);
     const ifNew = {
       retention: { maxAge: 1_500, maxBytes: 10 },
       keyCompaction: { maxLag: 7 },
       deletionDeadline: 4_320_000,
     };
-    await client.store.stream('s', { ifNew });
+    const stream = await client.store.stream('s', { ifNew });
     const { config } = (await client.get('/v1/streams/s')).json<{ config: object }>();
-    for (const method of ['PUT', 'PATCH'])
-      assert.deepEqual((await client.ask(method, '/v1/streams/s', { json: config })).json(), { name: 's', config });
+    await stream.configure({ retention: null, keyCompaction: null, deletionDeadline: null });
+    assert.equal((await client.ask('PUT', '/v1/streams/s', { json: config })).status, 200);
+    assert.deepEqual((await client.ask('PATCH', '/v1/streams/s', { json: config })).json(), { name: 's', config });
     const json = { ...config, retention: { maxAge: 604_800 } };
     assert.equal((await client.ask('PATCH', '/v1/streams/s', { json })).status, 400);
   });

@@ -83,10 +83,7 @@ export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const name = exchange.parameter('stream');
   const body = await objectOf(exchange);
-  const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(
-    body,
-    (await findNamed(store, name))?.config,
-  );
+  const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(body);
   const ifNew = { retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions;
   if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
     throw new MillraceError(
@@ -106,7 +103,7 @@ export async function patchStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const body = await objectOf(exchange);
   const stream = await streamOf(store, exchange.parameter('stream'));
-  const options = settingsOf(body, stream.config);
+  const options = settingsOf(body);
   const { metadata, ...others } = options;
   if (mediaTypeOf(exchange) === MERGE_PATCH && metadata !== undefined && metadata !== null) {
     // Both are checked before anything changes.
