@@ -6,7 +6,7 @@ import { checkOptionNames } from '../errors/option-names.ts';
 export interface KeyCompaction {
   /**
    * Until so long after its timestamp, a record is not dropped and replaces no other, even with `force`. It cannot be
-   * combined with a `deletionDeadline`. Default 0.
+   * combined with a `deletionDeadline`. A record from before 1973 counts from its segment's last rewrite. Default 0.
    */
   readonly minLag?: number;
   /** A record that has waited so long makes the stream due. At least `minLag`. Default the store's schedule alone. */

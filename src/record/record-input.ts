@@ -31,10 +31,7 @@ export interface RecordOptions {
    * `ERR_MILLRACE_RECORD_TOO_LARGE`. None by default.
    */
   readonly headers?: readonly HeaderInput[] | Readonly<Record<string, RecordValue>> | null;
-  /**
-   * Default: now. Refused beyond the year 9999, and if it has expired under the stream's `maxAge` but would be fresh as
-   * seconds.
-   */
+  /** Default: now. Refused beyond the year 9999. A record from before 1973 ages from when it was stored. */
   readonly timestamp?: TimeInput;
 }
 

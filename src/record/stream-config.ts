@@ -15,7 +15,10 @@ export type Cleanup = 'delete' | 'compact';
 export interface Retention {
   /** User bytes to keep at least; older runs go once the rest holds this much. Unlimited when absent. */
   readonly maxBytes?: number;
-  /** Milliseconds to keep a record after its timestamp, also of a stream that is idle. Unlimited when absent. */
+  /**
+   * Milliseconds to keep a record after its timestamp, also of a stream that is idle. A record from before 1973 or
+   * from the far future ages from when it was stored. Unlimited when absent.
+   */
   readonly maxAge?: number;
   /**
    * Deletes the stream, with its settings, consumers and publishers, once `maxAge` has emptied it. Needs `maxAge`. A

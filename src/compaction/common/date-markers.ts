@@ -30,13 +30,13 @@ export interface DateMarker {
 type DatedStream = Pick<StreamDescription, 'streamId' | 'config'>;
 
 /** The runs of one stream that hold early or future timestamps. */
-export interface FutureRuns {
+export interface UndatedRuns {
   readonly config: StreamConfig;
   readonly runs: FoundRun[];
 }
 
 /** Of the streams with `retention.maxAge`. */
-export function* futureRunsOf({ inputs, streams }: Job, now: number): Sliced<FutureRuns[]> {
+export function* undatedRunsOf({ inputs, streams }: Job, now: number): Sliced<UndatedRuns[]> {
   const byStream = new Map<number, FoundRun[]>();
   for (const { runs } of inputs) {
     yield* visit(runs, 0.05, (run) => {
@@ -45,7 +45,7 @@ export function* futureRunsOf({ inputs, streams }: Job, now: number): Sliced<Fut
       byStream.get(run.streamId)?.push(run);
     });
   }
-  const found: FutureRuns[] = [];
+  const found: UndatedRuns[] = [];
   yield* visit(byStream.size > 0 ? streams : [], 0.25, ({ stream: { streamId, config } }) => {
     const runs = byStream.get(streamId);
     if (runs !== undefined && config.retention.maxAge !== undefined) found.push({ config, runs });
@@ -106,13 +106,13 @@ export class DateMarkers {
   }
 
   /** A refusal, as on a full disk or for a deleted stream, must not stop the job: the records then age from its end. */
-  async save(future: FutureRuns, now: number): Promise<void> {
-    await this.#save(future, now).catch((error: unknown) => {
+  async save(undated: UndatedRuns, now: number): Promise<void> {
+    await this.#save(undated, now).catch((error: unknown) => {
       if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_UNAVAILABLE') throw error;
     });
   }
 
-  async #save({ config, runs }: FutureRuns, now: number): Promise<void> {
+  async #save({ config, runs }: UndatedRuns, now: number): Promise<void> {
     if (!(await this.#coordinator.hasRoomForDates())) return;
     const last = runs.reduce((latest, run) => (run.endOffset > latest.endOffset ? run : latest));
     const { streamId } = last;

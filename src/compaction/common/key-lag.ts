@@ -2,9 +2,16 @@
  * What planners and jobs must agree on about `keyCompaction.minLag`. A run is **ripe** once all its records are that
  * old, and key compaction ends in front of a stream's first uncompacted run that is not. Pure.
  */
+import { isEarly } from '../../base/early-time.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { KeyCompaction } from '../../record/key-compaction.ts';
 import type { CompactionSettings } from './settings.ts';
+
+/** The run with the time from which its lag counts. Records from before 1973 count from the commit of their segment. */
+export function datedRun(run: FoundRun, committedAt: number): FoundRun {
+  const isLater = isEarly(run.firstTimestamp, committedAt) && committedAt > run.lastTimestamp;
+  return isLater ? { ...run, lastTimestamp: committedAt } : run;
+}
 
 export function ripeAt({ records, lastTimestamp }: Pick<FoundRun, 'records' | 'lastTimestamp'>, minLag = 0): number {
   return minLag === 0 || records === 0 ? -Infinity : lastTimestamp + minLag;

@@ -9,7 +9,8 @@ import { isInlineKey } from '../../coordinator/object-key.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { isOutage, retryIf } from '../../object/retry.ts';
-import { DateMarkers, futureRunsOf } from '../common/date-markers.ts';
+import { isEarly } from '../../base/early-time.ts';
+import { DateMarkers, undatedRunsOf } from '../common/date-markers.ts';
 import type { DeadEntries } from '../rewrite/page-rewriter.ts';
 import type { Layout, PackedLayout } from '../rewrite/layout.ts';
 import { jobOutput, packLayout } from '../rewrite/layout-message.ts';
@@ -146,17 +147,24 @@ class JobRun {
     // The earlier of the two clocks, as for expiry.
     const now = Math.min(clock.now(), this.#job.leaseUntil - settings.lease);
     const markers = new DateMarkers(coordinator);
-    await sideBySide(await inSlices(futureRunsOf(this.#job, now), this.#slicer), async (future) => {
+    await sideBySide(await inSlices(undatedRunsOf(this.#job, now), this.#slicer), async (undated) => {
       if (signal.aborted) throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was cancelled');
-      await markers.save(future, now);
-      await this.#slicer.spend(40 + future.runs.length);
+      await markers.save(undated, now);
+      await this.#slicer.spend(40 + undated.runs.length);
     });
   }
 
   /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */
   async #layOut(now: number): Promise<Omit<Layout, 'outputs'> & { readonly layout: PackedLayout }> {
     const needed = await this.#neededTracking();
-    const layout = await inSlices(planLayout(this.#job, needed, this.#environment.settings, now), this.#slicer);
+    const hasLag = this.#job.streams.some(({ stream }) => stream.config.keyCompaction?.minLag !== undefined);
+    const commits = await this.#commitTimes(
+      ({ runs }) => hasLag && runs.some((run) => isEarly(run.firstTimestamp, now)),
+    );
+    const layout = await inSlices(
+      planLayout(this.#job, needed, this.#environment.settings, now, commits),
+      this.#slicer,
+    );
     this.#job = { ...this.#job, streams: [], inputs: this.#job.inputs.map((input) => ({ ...input, runs: [] })) };
     return {
       layout: packLayout(layout),
@@ -221,7 +229,7 @@ class JobRun {
       deadEntries: this.#environment.deadEntries,
       tombstoneRetention: settings.tombstoneRetention,
       streamRetentions,
-      compactedAt: await this.#compactedAt(),
+      compactedAt: await this.#commitTimes(keepsTombstones),
       packedKeys: new Set(this.#job.inputs.filter(isPacked).map(({ key }) => key)),
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
@@ -234,10 +242,10 @@ class JobRun {
     return runner.rewrite(rewrite);
   }
 
-  async #compactedAt(): Promise<Map<string, number>> {
+  async #commitTimes(isWanted: (input: Job['inputs'][number]) => boolean): Promise<Map<string, number>> {
     const markers = new DateMarkers(this.#environment.coordinator);
     const times = new Map<string, number>();
-    await sideBySide(this.#job.inputs.filter(keepsTombstones), async ({ key }) => {
+    await sideBySide(this.#job.inputs.filter(isWanted), async ({ key }) => {
       times.set(key, await markers.committedAt(key));
     });
     return times;

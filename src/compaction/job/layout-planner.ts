@@ -8,7 +8,7 @@ import { unpackedForm } from '../../record/chunk-form.ts';
 import { isHiddenName } from '../../record/feed-definition.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
-import { periodEnd, periodOf, ripeAt, trustedTime } from '../common/key-lag.ts';
+import { datedRun, periodEnd, periodOf, ripeAt, trustedTime } from '../common/key-lag.ts';
 import type { Layout, LayoutParent, LayoutRun, PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import { OutputAssigner } from './output-assigner.ts';
 import { needsOf } from '../common/needs.ts';
@@ -30,6 +30,8 @@ type LayoutSettings = Pick<
   'targetBytes' | 'maxBytes' | 'expiryBucket' | 'dirtyRatio' | 'tombstoneRetention'
 >;
 type NeededRuns = ReadonlyMap<number, readonly FoundRun[]>;
+/** By object key. */
+type CommitTimes = ReadonlyMap<string, number>;
 
 /** Parents that become one run. */
 interface Group {
@@ -37,9 +39,18 @@ interface Group {
   readonly parents: PlacedParent[];
 }
 
-/** `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs. */
-export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettings, now: number): Sliced<Layout> {
-  const streams = yield* parentsByStream(job, settings, now);
+/**
+ * `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs.
+ * `commits`: of the inputs with records from before 1973.
+ */
+export function* planLayout(
+  job: Job,
+  needed: NeededRuns,
+  settings: LayoutSettings,
+  now: number,
+  commits: CommitTimes,
+): Sliced<Layout> {
+  const streams = yield* parentsByStream(job, settings, now, commits);
   const assigner = new OutputAssigner(streams, settings);
   const runs: LayoutRun[][] = [];
   const generations: number[] = [];
@@ -76,10 +87,15 @@ export function* planLayout(job: Job, needed: NeededRuns, settings: LayoutSettin
 
 /** As `planLayout`, in one piece. */
 export function layOut(job: Job, needed: NeededRuns, settings: LayoutSettings, now = 0): Layout {
-  return atOnce(planLayout(job, needed, settings, now));
+  return atOnce(planLayout(job, needed, settings, now, new Map()));
 }
 
-function* parentsByStream(job: Job, settings: LayoutSettings, now: number): Sliced<StreamParents[]> {
+function* parentsByStream(
+  job: Job,
+  settings: LayoutSettings,
+  now: number,
+  commits: CommitTimes,
+): Sliced<StreamParents[]> {
   const found = new Map<number, Mutable<PlacedParent>[]>();
   for (const { stream } of job.streams) found.set(stream.streamId, []);
   for (const { runs, generation } of job.inputs) {
@@ -89,7 +105,7 @@ function* parentsByStream(job: Job, settings: LayoutSettings, now: number): Slic
   const streams: StreamParents[] = [];
   for (const stream of job.streams) {
     const parents = ordered(found.get(stream.stream.streamId) ?? [], stream);
-    holdBack(job, stream, parents, settings, now);
+    holdBack(job, stream, parents, settings, now, commits);
     streams.push(classify(job, stream, parents, settings));
     yield 1 + parents.length / 2;
   }
@@ -103,13 +119,14 @@ function holdBack(
   parents: readonly Mutable<PlacedParent>[],
   settings: LayoutSettings,
   now: number,
+  commits: CommitTimes,
 ): void {
   const minLag = config.cleanup === 'compact' ? config.keyCompaction?.minLag : undefined;
   const { heldFrom = Infinity } = needsOf(job);
   let period: number | undefined;
   for (const parent of parents) {
-    const { run } = parent;
     if (isCompacted(parent)) continue;
+    const run = datedRun(parent.run, commits.get(parent.run.objectKey) ?? -Infinity);
     if (run.firstOffset >= heldFrom) period ??= 0;
     if (minLag !== undefined && ripeAt(run, minLag) > trustedTime(now, settings)) {
       const length = periodOf(config.keyCompaction);

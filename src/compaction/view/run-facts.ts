@@ -3,6 +3,7 @@ import type { ConfigLookup } from '../../coordinator/configs.ts';
 import type { FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { NumberRows } from './number-rows.ts';
+import { datedRun } from '../common/key-lag.ts';
 import { classOf, keyedClass } from '../common/stream-class.ts';
 import { StreamParts } from './stream-parts.ts';
 import { cleanBytesOf } from '../common/sizes.ts';
@@ -32,7 +33,7 @@ export class RunSums {
   #hasZstd = false;
 
   /** Runs come in the order of their segment. */
-  add(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number): this {
+  add(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number, committedAt: number): this {
     this.#runs += runs.length;
     for (const run of runs) {
       this.#bytes += run.byteLength;
@@ -48,7 +49,13 @@ export class RunSums {
         this.#count(className, run.byteLength);
         continue;
       }
-      this.#keyedParts.add(run, config.deletionDeadline, config.retention.maxBytes !== undefined, config.keyCompaction);
+      const dated = config.keyCompaction?.minLag === undefined ? run : datedRun(run, committedAt);
+      this.#keyedParts.add(
+        dated,
+        config.deletionDeadline,
+        config.retention.maxBytes !== undefined,
+        config.keyCompaction,
+      );
       if (this.#keyed?.streamId !== run.streamId) this.#countKeyed();
       (this.#keyed ??= { streamId: run.streamId, className, bytes: 0 }).bytes += run.byteLength;
     }
@@ -81,8 +88,13 @@ export class RunSums {
   }
 }
 
-export function runFacts(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number): RunFacts {
-  return new RunSums().add(runs, configs, expiryBucket).facts();
+export function runFacts(
+  runs: readonly FoundRun[],
+  configs: ConfigLookup,
+  expiryBucket: number,
+  committedAt = 0,
+): RunFacts {
+  return new RunSums().add(runs, configs, expiryBucket, committedAt).facts();
 }
 
 /**

@@ -83,7 +83,10 @@ export function countVisible(state: State, stream: StreamRow, row: number, sign:
   state.records += records;
   if (sign < 0 && stream.config.retention.deleteWhenEmpty === true && recordsOf(state, row) > 0) {
     const last = runs.get(row, RUN.lastTimestamp);
-    const time = isEarly(last, state.now) ? state.now : Math.min(last, state.now);
+    const time = Math.min(
+      isEarly(last, state.now) ? state.object(runs.get(row, RUN.objectNumber)).committedAt : last,
+      state.now,
+    );
     stream.lastRecordAt = Math.max(stream.lastRecordAt ?? 0, time);
   }
   stream.userBytes += sign * runs.get(row, RUN.userBytes);

@@ -214,6 +214,14 @@ test('a stream whose trimmed record has an early timestamp stays for maxAge', as
   assert.deepEqual(await namesIn(store), []);
 });
 
+test('a stream goes as soon as its record with an early timestamp has expired', async (t) => {
+  const { store, pass } = await simulated(t);
+  const stream = await store.stream('order', { ifNew: ENDING });
+  await Promise.all([stream.append('unset clock', { timestamp: 5 }), store.flush()]);
+  await pass(DAY + 60_000);
+  assert.deepEqual(await namesIn(store), []);
+});
+
 test('a stream stays while a producer holds it', async (t) => {
   useThreads(t);
   const store = await openStore(t);

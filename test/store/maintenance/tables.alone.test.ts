@@ -296,3 +296,19 @@ test('a timestamp in the future that holds up compaction gets one warning, whose
   await store.compact({ force: true });
   assert.deepEqual(await counts(), [2, 1, 1]);
 });
+
+test('minLag counts from the storing of records whose timestamps are in seconds', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
+  const table = await store.stream('table', { ifNew: { cleanup: 'compact', keyCompaction: { minLag: 48 * HOUR } } });
+  const timestamp = Math.floor(host.time.now() / 1_000);
+  await table.appendMany(['a', 'b', 'c'].map((value) => ({ key: 'k', value, timestamp })));
+  await store.flush();
+  const counts: number[] = [];
+  for (const hours of [1, 24, 25]) {
+    await host.pass(hours * HOUR);
+    await store.compact({ force: true });
+    counts.push((await table.info()).records);
+  }
+  assert.deepEqual(counts, [3, 3, 1]);
+});
