@@ -48,7 +48,6 @@ export { namingWayOut } from './stream/trim-options.ts';
 export {
   changeOffsets,
   checkRewind,
-  isFeed,
   type OffsetChanges,
   ownedOffset,
   trackingStreamOf,

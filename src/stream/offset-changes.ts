@@ -68,7 +68,3 @@ export function ownedOffset(source: Stream | Feed, reference: string, offset: nu
 export function trackingStreamOf(source: Stream | Feed): Stream {
   return source instanceof Feed ? source.target : source;
 }
-
-export function isFeed(source: Stream | Feed): source is Feed {
-  return source instanceof Feed;
-}

@@ -1,6 +1,6 @@
 /** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
 import type { ConsumerOffset, Feed, Stream } from '../../index.ts';
-import { changeOffsets, checkRewind, isFeed, LAG_SERIES_MAX, ownedOffset, trackingStreamOf } from '../../internal.ts';
+import { changeOffsets, checkRewind, LAG_SERIES_MAX, ownedOffset, trackingStreamOf } from '../../internal.ts';
 import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
 import { objectOf } from './body.ts';
 import { feedOf, streamOf } from './context.ts';
@@ -97,6 +97,7 @@ function sourceOf({ context: { store }, parameters: { feed, stream = '' } }: Exc
 }
 
 function consumersOf(exchange: Exchange, source: Stream | Feed): Promise<ConsumerOffset[]> {
-  if (isFeed(source)) return exchange.patiently(source.offsets());
-  return exchange.context.store.externalConsumers.listWithStored(source);
+  const stream = trackingStreamOf(source);
+  if (stream !== source) return exchange.patiently(source.offsets());
+  return exchange.context.store.externalConsumers.listWithStored(stream);
 }
