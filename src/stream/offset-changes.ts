@@ -26,7 +26,7 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
     checkReference(reference);
     checkOffset(offset, place);
     if (offset >= nextOffset) throw beyondLast(stream.name, offset, nextOffset - 1);
-    if (!deleted.has(reference)) await checkRewind(source, reference, offset);
+    if (!deleted.has(reference)) await checkStart(source, offset);
   }
   for (const reference of deleted) {
     if (set.delete(reference) || (await stream.hasOffset(reference))) continue;
@@ -50,12 +50,16 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
   for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
 }
 
-/** Refuses a step back to a removed record. A first or higher offset may be progress that a trim has overtaken. */
-export async function checkRewind(source: Stream | Feed, reference: string, offset: number): Promise<void> {
-  // The consumer of a feed goes on behind removed records.
-  if (source instanceof Feed || offset >= ((await source.storedOffset(reference, undefined)) ?? -Infinity)) return;
-  const { firstOffset } = await source.info();
+/** Refuses an offset from which a consumer could not go on. That of a feed goes on behind removed records. */
+async function checkStart(source: Stream | Feed, offset: number): Promise<void> {
+  const firstOffset = source instanceof Feed ? 0 : (await source.info()).firstOffset;
   if (offset + 1 < firstOffset) throw belowStart(source.name, offset, firstOffset);
+}
+
+/** For a consumer's own offset. A first or higher one may be progress that a trim has overtaken, and is taken. */
+export async function checkRewind(source: Stream | Feed, reference: string, offset: number): Promise<void> {
+  if (source instanceof Feed || offset >= ((await source.storedOffset(reference, undefined)) ?? -Infinity)) return;
+  await checkStart(source, offset);
 }
 
 /** The error with which `storeOffset` would refuse to move a consumer that runs in this store. */

@@ -23,7 +23,8 @@ test('a step back below the start is refused, but not the progress of a consumer
   for (const [method, path, json] of [
     ['PUT', '/done', { offset: 3 }],
     ['PUT', '/done?durable=false', { offset: 0 }],
-    ['PATCH', '', { set: { done: 4, slow: 0 } }],
+    ['PATCH', '', { set: { done: 4, slow: 3 } }],
+    ['PATCH', '', { set: { first: 1 } }],
   ] as const) {
     const { status, text } = await client.ask(method, CONSUMERS + path, { json });
     assert.deepEqual([status, /set 4 or more.*--delete/.test(text)], [416, true], text);
@@ -31,7 +32,6 @@ test('a step back below the start is refused, but not the progress of a consumer
   assert.deepEqual(await stream.offsets(), [{ reference: 'done', offset: 9, lag: 0 }]);
   for (const [path, offset] of Object.entries({ '/slow': 2, '/new': 0, '/done': 4 }))
     assert.equal((await client.ask('PUT', CONSUMERS + path, { json: { offset } })).status, 200, path);
-  assert.equal((await client.ask('PATCH', CONSUMERS, { json: { set: { slow: 3, first: 1 } } })).status, 200);
 });
 
 test('offsets are set and deleted together, and a request with one fault changes none', async (t) => {

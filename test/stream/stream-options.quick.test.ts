@@ -170,3 +170,17 @@ test('a refused limit says what to write, in the units of options', async (t) =>
   await assert.rejects(store.stream('a', { ifNew: { maxBytes: 5 } } as never), /write ifNew\.retention\.maxBytes/);
   await assert.rejects(stream.configure({ minLag: 5 } as never), /write keyCompaction\.minLag/);
 });
+
+test('the refusal of a limit beside ifNew shows a call that can be pasted', async (t) => {
+  const store = await openStore(t);
+  const options = {
+    retention: { maxAge: Temporal.Duration.from({ hours: 1 }) },
+    ifNew: { retention: { maxBytes: '1GB' } },
+  };
+  await assert.rejects(store.stream('s', options), {
+    code: 'ERR_MILLRACE_INVALID_ARGUMENT',
+    message: /write stream\('s', \{ ifNew: \{ retention: \{ maxBytes: '1GB', maxAge: 'PT1H' \} \} \}\)/,
+  });
+  const stream = await store.stream('s', { ifNew: { retention: { maxBytes: '1GB', maxAge: 'PT1H' } } });
+  assert.deepEqual(stream.config.retention, { maxBytes: 1e9, maxAge: 3_600_000 });
+});
