@@ -84,7 +84,7 @@ function stage(staged: StagedRecords, record: GivenRecord, maxRecordBytes: numbe
 
 function checkedValue(key: KeyField, given: ValueInput, maxRecordBytes: number): RecordValue {
   const keyLength = key === null ? 0 : key.length;
-  const length = isPlainBytes(given) ? (given as Uint8Array).length : 0;
+  const length = isPlainBytes(given) ? given.length : 0;
   const value = length > 0 ? (given as Uint8Array) : snapshotValue(given);
   if (length === 0 || keyLength + length > maxRecordBytes) checkRecord(value, keyLength, maxRecordBytes);
   return value;

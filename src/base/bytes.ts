@@ -57,6 +57,11 @@ export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
   return true;
 }
 
+/** Copies [`from`, `to`) of `source` to `at` with one `memcpy`. In shared memory, `set` is far slower. */
+export function copyRange(source: Uint8Array, from: number, to: number, target: Uint8Array, at: number): void {
+  (Buffer.prototype as Buffer).copy.call(source, target, at, from, to);
+}
+
 /** Where a short source is copied first, so that it can be read in words. */
 const SCRATCH: Uint8Array = new Uint8Array(256);
 const SCRATCH_VIEW: DataView = new DataView(SCRATCH.buffer);
@@ -64,7 +69,7 @@ const SET_BYTES_MAX = 24;
 
 /**
  * Copies `source` to `at` in shared memory, which `target` and `view` cover from its start. There, `set` moves single
- * bytes unless both ends lie alike to 8 bytes. `Buffer.copy` is one `memcpy`, but its call pays only for long sources.
+ * bytes unless both ends lie alike to 8 bytes. The call that `copyRange` makes pays only for long sources.
  */
 export function copyInto(target: Buffer, view: DataView, at: number, source: Uint8Array): void {
   const { length } = source;
@@ -74,7 +79,7 @@ export function copyInto(target: Buffer, view: DataView, at: number, source: Uin
     SCRATCH.set(source);
     copyShort(SCRATCH_VIEW, 0, length, view, at);
   } else {
-    Buffer.prototype.copy.call(source, target, at);
+    copyRange(source, 0, length, target, at);
   }
 }
 

@@ -148,7 +148,7 @@ function describe(value: unknown): string {
 export function checkRecord(value: unknown, keyLength: number, maxRecordBytes: number): asserts value is RecordValue {
   // Small enough to be inlined into the loop over a batch.
   if (typeof value === 'string' && keyLength + value.length * TEXT_BYTES_PER_UNIT <= maxRecordBytes) return;
-  const length = isPlainBytes(value) ? (value as Uint8Array).length : 0;
+  const length = isPlainBytes(value) ? value.length : 0;
   if (length === 0 || keyLength + length > maxRecordBytes) checkAnyRecord(value, keyLength, maxRecordBytes);
 }
 

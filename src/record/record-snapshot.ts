@@ -83,9 +83,7 @@ export function plainRecord(value: RecordValue, field: AppendKey, time: TimeInpu
 
 /** Bytes still belong to the caller, unless a getter made them: the next getter may fill the same buffer. */
 export function snapshotRecord(record: GivenRecord, isPublished: boolean = false): RecordInput {
-  return typeof record === 'string' || isPlainBytes(record)
-    ? (record as RecordValue)
-    : snapshotOther(record, isPublished);
+  return typeof record === 'string' || isPlainBytes(record) ? record : snapshotOther(record, isPublished);
 }
 
 function snapshotOther(record: GivenRecord, isPublished: boolean): RecordInput {

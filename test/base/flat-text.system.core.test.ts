@@ -1,6 +1,6 @@
 /** A concatenated string that reaches Node's encoders can abort the process: see `src/base/write-text.ts`. */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { test } from 'node:test';
 import ts from 'typescript';
@@ -9,7 +9,7 @@ import { projectPaths } from '../tidy/repository.ts';
 import { unflattenedTexts } from '../tidy/text-calls.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), (path) => ts.sys.readFile(path));
+const config = JSON.parse(readFileSync(join(ROOT, 'tsconfig.json'), 'utf8')) as { compilerOptions: object };
 const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT, join(ROOT, 'tsconfig.json'));
 
 test('no string of the source reaches Buffer or an HTTP message without being flattened', (t) => {

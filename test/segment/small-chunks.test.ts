@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { attachProducer, type Store, type Stream } from '../../src/index.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { useThreads } from '../support/single-thread.ts';
-import { numbered, StoreFolder, texts } from '../support/test-store.ts';
+import { coded, numbered, StoreFolder, texts } from '../support/test-store.ts';
 
 const VALUES = numbered(2_000).map((name) => name.padEnd(250, 'v'));
 const WAYS: Record<string, (stream: Stream) => Promise<unknown>> = {
@@ -77,7 +77,7 @@ test('the largest batch of a stream with full frames fits one with small frames 
     for (let count = 4_100; ; count -= 1) {
       const lines = `{"k":"a","v":"${'v'.repeat(227)}"}\n`.repeat(count);
       const stored = stream.appendLines(lines, { keyField: 'k', expectedOffset: 0 });
-      if ((await stored.catch(({ code }) => assert.equal(code, 'ERR_MILLRACE_BATCH_TOO_LARGE'))) === 0) return count;
+      if ((await stored.catch(coded('ERR_MILLRACE_BATCH_TOO_LARGE'))) === 0) return count;
     }
   };
   const count = await largest('zstd');
