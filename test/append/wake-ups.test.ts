@@ -65,7 +65,11 @@ async function openSimulated(t: TestContext, kind: string) {
   const options =
     kind === 'diskless store'
       ? { ...(await sharedStores()).options, objects, diskless: { ...RING, interval: 250 } }
-      : { dir: '/data/store', compaction: false as const, wal: kind === 'store' ? RING : { slots: 2 } };
+      : {
+          dir: '/data/store',
+          compaction: false as const,
+          wal: kind === 'store' ? RING : { slots: 2, maxQueuedBytes: RING.maxQueuedBytes },
+        };
   return { time: host.time, store: await openIn(environment, options) };
 }
 

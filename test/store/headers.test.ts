@@ -94,7 +94,7 @@ suite('headers', () => {
     diskless: { wal: false, diskless: { slots: 2, slotBytes: WAL.slotBytes, interval: 1 } },
   };
   const merged = Object.entries(MODES).flatMap(([mode, options]) => [
-    { mode, options, compression: 'lz4' as const, versions: [2, 2, 2] },
+    { mode, options, compression: 'lz4' as const, versions: [2, 2, 2, 2] },
     { mode, options, compression: 'zstd' as const, versions: [3] },
   ]);
   for (const { mode, options, compression, versions } of merged) {

@@ -16,7 +16,7 @@ export const RING_BUGS: readonly PlantedBug[] = [
   {
     name: 'off by one at the wrap of the ring',
     file: PRODUCER,
-    source: `if (this.#slotSequence - this.geometry.slots > this.#released) return false;`,
+    source: `if (this.isFull) return false;`,
     replacement: `if (this.#slotSequence - this.geometry.slots - 1 > this.#released) return false;`,
     breaks: 'a slot is overwritten only after its records are in segments',
     caughtBy: test('ring/producer', 'is full until the oldest filling is released, and loses nothing meanwhile'),
