@@ -32,7 +32,7 @@ export const SEGMENT_BUGS: readonly PlantedBug[] = [
   {
     name: 'chunk not bound to its object',
     file: 'src/segment/format.ts',
-    source: `  return xxh64(Buffer.from(objectKey, 'utf8'));`,
+    source: `  return xxh64(Buffer.from(flat(objectKey), 'utf8'));`,
     replacement: `  return 0n;`,
     breaks: 'a valid chunk of another object is not taken for one of this',
     caughtBy: test('segment/damage', 'shows in a scan when an intact chunk was written for another object'),
