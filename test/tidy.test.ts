@@ -50,7 +50,7 @@ suite('structure', () => {
     const names = lists.flatMap((list) => list.split(',')).filter((name) => name.trim() !== '');
     const members = (textOf('src/store/store.ts') + textOf('src/stream/stream.ts')).match(/@internal/g);
     assert.doesNotMatch(textOf('src/internal.ts'), /export (type )?\*/);
-    assert.deepEqual({ names: names.length, members: members?.length }, { names: 67, members: 35 });
+    assert.deepEqual({ names: names.length, members: members?.length }, { names: 68, members: 35 });
   });
   test('imports form no cycle', () => expectNone(importCycles(engine)));
   test('imports of the benchmarks form no cycle', () => {

@@ -93,7 +93,10 @@ async function measureMillrace(): Promise<Sample> {
   await appendUntilRoundEnds(log, store);
   const first = await markIn(store);
   let last = first;
-  while (last.seconds - first.seconds < job.seconds && (await appendUntilRoundEnds(log, store)))
+  // A quick sample is too short to be sure of a merge and a packing job, so it goes on until it has seen both.
+  const isEmpty = (): boolean =>
+    quick && job.rate !== undefined && (last.merged <= first.merged || last.packed <= first.packed);
+  while ((last.seconds - first.seconds < job.seconds || isEmpty()) && (await appendUntilRoundEnds(log, store)))
     last = await markIn(store);
   assert.notEqual(last, first, 'the limit on disk space was reached before the second round of compaction ended');
   assert.equal(store.stats().compaction!.failures, 0, 'a compaction job failed');

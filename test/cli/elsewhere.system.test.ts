@@ -34,7 +34,7 @@ test('objects move to another place when they are copied, and not before', async
     const lost = await host.run(['read', store, 'values']);
     assert.equal(lost.code, 1);
     assert.match(lost.stderr, /ERR_MILLRACE_OBJECT_NOT_FOUND: .*set --objects to the location/);
-    assert.match((await host.run(['verify', store])).stderr, /no segment can be read: .* set --objects/);
+    assert.match((await host.run(['verify', store])).stderr, /oldest segments are missing: .* set --objects/);
     assert.equal((await host.run(['verify', store, '--json'])).stderr, '');
   } finally {
     fixture.remove();

@@ -245,26 +245,6 @@ test('a client can complete a token with a timestamp, or also with the checksum 
   }
 });
 
-test('a token without evidence is refused if a rollback has left the stream or the feed too short', async (t) => {
-  const { client } = await followed(t);
-  await client.store.feed('all', { prefix: 'orders' });
-  const rollBack = await snapshot(client);
-  await append(await client.store.stream('orders'), 'f', 'g');
-  await client.store.flush();
-  const requests: [path: string, headers: Record<string, string>][] = [];
-  for (const path of ['/v1/streams/orders/records?from=7', '/v1/feeds/all/records?from=7']) {
-    const { status, headers } = await client.get(path, { 'millrace-history': 'new' });
-    assert.equal(status, 200, path);
-    requests.push([path, { 'millrace-history': String(headers['millrace-history']) }]);
-  }
-  await rollBack();
-  for (const [path, headers] of requests) {
-    const { status, code } = await client.get(path, headers);
-    assert.deepEqual([status, code], TRUNCATED, path);
-  }
-  assert.equal((await client.get('/v1/streams/orders/records?reverse=true&from=5', requests[0]?.[1])).status, 200);
-});
-
 /** Puts a `sameStore` restore of the backup in the place of the store. */
 async function restoreOver(client: ServedStore, target: string): Promise<Stream> {
   await client.store.close();

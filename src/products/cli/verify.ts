@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { bytes, counted } from '../command/text.ts';
 import { EXIT } from '../command/usage.ts';
 import type { HeldRange, VerifyProblem, VerifyReport } from '../../index.ts';
+import { missingObjectOf } from '../../internal.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson } from './output.ts';
 import { openPlace, PLACE_EXAMPLE, withPlace } from './place.ts';
@@ -39,8 +40,8 @@ async function verify(dir: string | undefined, options: StoreOptions): Promise<v
   const more = { unflushedRecords: unflushedTotal(log.unflushed), overdueBytes: report.overdueBytes ?? 0 };
   await printVerified({ ...report, problems: [...report.problems, ...log.problems] }, options.json === true, more);
   const isDamaged = report.problems.length > 0 && report.problems.every(({ unchecked }) => !unchecked);
-  if (!options.json && isDamaged && report.chunks === 0) {
-    note('no segment can be read: if they are stored elsewhere, set --objects to their location', false);
+  if (!options.json && isDamaged && (await missingObjectOf(store)) !== undefined) {
+    note('the oldest segments are missing: if they are stored elsewhere, set --objects to their location', false);
   }
 }
 

@@ -36,17 +36,17 @@ export async function checkedFeedToken(
   if (seen !== undefined && seen['identity'] !== identity) throw replaced('feed', feed.name);
   const resumes = seen !== undefined && typeof from === 'number' && from > 0;
   const last = resumes ? seen['last'] : undefined;
-  if (resumes && !(await mayEndWith(exchange, feed, from, last))) throw rolledBack(feed.name, from);
+  if (resumes && last !== undefined && !(await mayEndWith(exchange, feed, from, last)))
+    throw rolledBack(feed.name, from);
   const plain = `${identity}.0`;
   exchange.response.setHeader(HISTORY_HEADER, plain);
   return { plain, atStart: last === undefined ? plain : `${plain}.${last}` };
 }
 
-/** Whether the feed reaches `to`, and the record right before it is `last`, if given, or has been removed. */
-async function mayEndWith(exchange: Exchange, feed: Feed, to: number, last: string | undefined): Promise<boolean> {
+/** Whether the record right before `to` is `last`, or has been removed. */
+async function mayEndWith(exchange: Exchange, feed: Feed, to: number, last: string): Promise<boolean> {
   // A read-only store may not have seen yet what the writer's has shown.
   if (to > (await feed.info()).nextPosition) return exchange.context.store.stats().appends === undefined;
-  if (last === undefined) return true;
   for await (const record of feed.read({ from: to - 1, to, signal: exchange.gone })) {
     return last === String(record.timestamp) || last === fingerprintOf(record.timestamp, feedLineOf(record));
   }

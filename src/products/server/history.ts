@@ -78,7 +78,6 @@ export async function checkedHistory(
   stream: Stream,
   token: string,
   offset: number = 0,
-  isBackward: boolean = false,
 ): Promise<History> {
   const seen = partsOfToken(token, TOKEN);
   await loadChecksum();
@@ -90,7 +89,7 @@ export async function checkedHistory(
   const evidence =
     seen?.['last'] === undefined ? undefined : { last: seen['last'], ceiling: Number(seen['ceiling'] ?? Infinity) };
   if (seen !== undefined && offset > 0) {
-    const place = { offset, epoch: Number(seen['epoch']), evidence, isBackward };
+    const place = { offset, epoch: Number(seen['epoch']), evidence };
     if (!(await isUnchanged(store, stream, now, place, signal))) throw truncated(stream.name, offset);
   }
   const history = new History(stream, identity, now.epoch, evidence, signal);
@@ -122,22 +121,15 @@ async function isUnchanged(
   store: Store,
   stream: Stream,
   now: { readonly epoch: number; readonly nextOffset: number },
-  seen: {
-    readonly epoch: number;
-    readonly offset: number;
-    readonly evidence: Evidence | undefined;
-    readonly isBackward: boolean;
-  },
+  seen: { readonly epoch: number; readonly offset: number; readonly evidence: Evidence | undefined },
   signal: AbortSignal,
 ): Promise<boolean> {
   const { offset, evidence } = seen;
   const isSameEpoch = now.epoch === seen.epoch;
   // A read-only store may not have seen an append or a trim yet that the writer's has shown.
   const mayLag = (): boolean => store.stats().appends === undefined;
-  // A backward read may begin at the end of the stream, where there is no record yet.
-  const beginsAtEnd = seen.isBackward && evidence === undefined && offset === now.nextOffset + 1;
-  if (offset > now.nextOffset) return isSameEpoch && (beginsAtEnd || mayLag());
   if (isSameEpoch && evidence === undefined) return true;
+  if (offset > now.nextOffset) return isSameEpoch && mayLag();
   const batch = await firstRecord(stream, offset - 1, signal);
   if (!isSameEpoch && (batch === undefined || batch.epoch(0) > seen.epoch)) return false;
   if (evidence === undefined || (evidence.last === GONE && mayLag())) return true;

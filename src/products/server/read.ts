@@ -43,10 +43,7 @@ export async function readRange(exchange: Exchange): Promise<void> {
     else gap ??= [from, to];
   };
   const token = tokenOf(exchange);
-  const history =
-    token === undefined
-      ? undefined
-      : await checkedHistory(exchange, stream, token, boundaryOf(options), options.reverse);
+  const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
   const preview = previewOf(exchange);
   const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
   const started = (start: ReadStart): void => history?.checkStart(start);
