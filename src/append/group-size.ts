@@ -9,13 +9,13 @@ import type { PackedValues } from '../record/packed-values.ts';
 import {
   checkRecord,
   checkTimestamp,
+  checkTimestampUnit,
   isBareValue,
   type RecordInput,
   recordTooLarge,
   valueRoom,
 } from '../record/record-input.ts';
 import { EARLY_BEFORE } from '../base/early-time.ts';
-import { checkTimestampUnit } from '../record/timestamp-units.ts';
 import { timeOf } from './frame-appender.ts';
 import type { StagedRecords } from './staged-records.ts';
 import { contentBytes } from './staging-arena.ts';

@@ -182,6 +182,16 @@ export function checkTimestamp(timestamp: unknown): void {
   throw invalid(`timestamp must be an integer number of milliseconds, a Date or a Temporal.Instant, not ${given}`);
 }
 
+/** The end of the year 9999. The present in microseconds is far beyond it. */
+const TIMESTAMP_MAX: number = Date.UTC(10_000, 0) - 1;
+
+/** Throws for an integer that is plainly no time in milliseconds. */
+export function checkTimestampUnit(timestamp: number): void {
+  if (timestamp <= TIMESTAMP_MAX) return;
+  const message = `timestamp ${timestamp} is beyond the year 9999: pass milliseconds since the epoch`;
+  throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details: { reason: 'timestamp', timestamp } });
+}
+
 /** Checks that an input which is no bare value is an object with one. Its fields are those of records that are read. */
 export function checkRecordObject(input: unknown, isPublished: boolean = false): void {
   if (typeof input !== 'object') throw invalid('record must be a value, or an object with a value');

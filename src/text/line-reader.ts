@@ -2,7 +2,7 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { expiredWarning } from '../errors/expired-warning.ts';
 import { checkRecordLimits } from '../record/header-input.ts';
-import { checkTimestampUnit } from '../record/timestamp-units.ts';
+import { checkTimestampUnit } from '../record/record-input.ts';
 import { type FieldOptions, fieldRecordReader } from './field-record.ts';
 import type { Warn } from './input-forms.ts';
 import type { LineHeaders } from './json-content.ts';
@@ -80,7 +80,6 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
     if (afterSpace(bytes, 0) === bytes.length) return undefined;
     const record: LineRecord =
       format === 'records' ? recordOf(bytes, line, advice, checkId !== undefined) : fieldRecord(bytes, line);
-    checkUnit(record.timestamp, line);
     checkId?.(record, line);
     if (expired === undefined) {
       expired = expiredWarning(record.timestamp, maxAge);
@@ -88,15 +87,6 @@ function parser(options: ReaderOptions, lastId: LastId): LineReader {
     }
     return record;
   };
-}
-
-/** As for `checkLimits`, the store's own refusal would name no line. */
-function checkUnit(timestamp: number | undefined, line: number): void {
-  try {
-    if (timestamp !== undefined) checkTimestampUnit(timestamp);
-  } catch (error) {
-    throw isMillraceError(error) ? refuse(line, error.message, error.code, error.details) : error;
-  }
 }
 
 /** An id that does not rise would pass for a duplicate, and requests are ordered by the first id that they announce. */
@@ -117,6 +107,7 @@ function idCheck(firstId: number, lastId: LastId): (record: LineRecord, line: nu
 /** The store would refuse the whole batch, and what that holds of the lines in front depends on the chunks. */
 export function checkLimits(record: LineRecord, where: Where, maxRecordBytes: number): void {
   try {
+    if (record.timestamp !== undefined) checkTimestampUnit(record.timestamp);
     checkRecordLimits(record, maxRecordBytes);
   } catch (error) {
     throw isMillraceError(error) ? refuse(where, error.message, error.code, error.details) : error;
