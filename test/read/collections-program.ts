@@ -201,8 +201,6 @@ async function countCollections(dir: string): Promise<void> {
   for (const [name, read] of Object.entries(readers)) {
     // The growth of a first window, or of the cache, is worth a collection to V8.
     if (name.startsWith('feed') || name === 'get') await read();
-    // The collection for the cache is taken here. If it falls in a run of `consume`, several more can follow it.
-    if (name === 'get') collectGarbage();
     // The observer is told in a later turn.
     await sleep(10);
     collections = 0;

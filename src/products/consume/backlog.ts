@@ -49,8 +49,10 @@ export class Backlog {
   readonly #copier: Copier;
   readonly #consumer: Consumer;
   readonly #journal: Journal;
-  /** The records after the stored offset: `read` and `givenUp` ones, and `finished` ones until the next save. */
+  /** The records after the stored offset: `read` and `givenUp` ones, and `finished` ones until they are dropped. */
   #recent: Item[] = [];
+  /** Records that have finished since the last ones were dropped. */
+  #finished = 0;
   /** So many at their end lie behind the last finished record. */
   #notOvertaken = 0;
   /** What earlier runs have finished, and this one has yet to read past. */
@@ -185,7 +187,14 @@ export class Backlog {
     queue.due = DUE.now;
     queue.isRunning = false;
     queue.busySince = Infinity;
+    // Kept until the next save, they would reach V8's old generation, and so cause full collections.
+    if ((this.#finished += 1) > this.#recent.length / 2) this.#dropFinished();
     return queue.onDisk + queue.items.length > 0 || !this.queues.delete(queue.id);
+  }
+
+  #dropFinished(): void {
+    this.#recent = this.#recent.filter(({ state }) => state.name !== 'finished');
+    this.#finished = 0;
   }
 
   /** The record at `place` has finished. */
@@ -217,7 +226,7 @@ export class Backlog {
   async save(): Promise<void> {
     const consumer = this.#consumer;
     const journal = this.#journal;
-    this.#recent = this.#recent.filter(({ state }) => state.name !== 'finished');
+    this.#dropFinished();
     const plan = this.#plan();
     const passed = this.#recent.splice(0, plan.passed);
     const { failure } = this;
