@@ -67,15 +67,14 @@ export interface CompactionSettings {
    */
   readonly tombstoneRetention: number;
   /**
-   * From an object's last use until it is deleted. Deadlines reckon with it. Default 60 s, and less where garbage piles
-   * up or is under a deletion deadline. A shared store's default is 36 hours, for the dumps of its database, unless a
-   * stream has a deadline below 6 days. A value that is given is always honoured.
+   * From an object's last use until it is deleted. Default 60 s, and less where garbage piles up. A shared store's
+   * default is 36 hours, for the dumps of its database. Any grace is shortened where a deletion deadline needs that.
    */
   readonly deleteGrace: number;
   /**
    * How long before a deletion deadline, beyond `deleteGrace` and the cleaner's interval, the rewrite is due: the time
-   * for waiting, running and one failed attempt. Streams with deadlines shorter than all three are rewritten at once,
-   * and may miss them. Default 10 minutes.
+   * for waiting, running and one failed attempt. Streams with deadlines shorter than all three are rewritten at once.
+   * Default 10 minutes.
    */
   readonly deadlineMargin: number;
   /** How long a job stays its worker's without a sign of life. Shorter: faster takeover after a crash. Default 60 s. */
@@ -103,13 +102,11 @@ export interface CompactionSettings {
 type Sizes = 'targetBytes' | 'maxBytes' | 'jobBytes' | 'bytesPerSecond';
 type Numbers = `${string}Inputs` | `${string}Ratio` | 'maxGenerations' | 'maxConcurrentJobs';
 
-/** What users may set. */
+/** What users may set. `null` removes the value that the store remembers, so that the default applies. */
 export type CompactionOptions = {
-  readonly [Name in keyof CompactionSettings]?: Name extends Numbers
-    ? number
-    : Name extends Sizes
-      ? SizeInput
-      : DurationInput;
+  readonly [Name in keyof CompactionSettings]?:
+    | (Name extends Numbers ? number : Name extends Sizes ? SizeInput : DurationInput)
+    | null;
 };
 
 interface OptionRange {
@@ -151,23 +148,12 @@ export const COMPACTION_OPTIONS: Readonly<Record<keyof CompactionSettings, Optio
   maxFlushDelay: { default: 0, least: 0, most: MINUTE, unit: 'milliseconds' },
 };
 
-/**
- * The default grace of a shared store. A dump of its database refers to objects that are replaced afterwards, and a
- * nightly dump must restore until the next one has been taken.
- */
-export const DUMP_GRACE: number = 36 * HOUR;
-
-/** Rewrites begin earlier by the grace, which multiplies them under a deadline that is not much longer. */
-export function allowsDumpGrace(shortestDeadline: number = Infinity): boolean {
-  return shortestDeadline >= 4 * DUMP_GRACE;
-}
-
 export type CompactionOptionName = keyof CompactionSettings;
 
 /** The key of the option with which a command opens a store, to get the compaction options that the store remembers. */
 export const TUNING: unique symbol = Symbol('tuning');
 
 export interface Tuning {
-  /** Only of the commands that are there to compact. The store remembers them; `undefined` restores a default. */
-  readonly changes?: Readonly<Record<string, number | undefined>>;
+  /** Only of the commands that are there to compact. The store remembers them. */
+  readonly changes?: CompactionOptions;
 }

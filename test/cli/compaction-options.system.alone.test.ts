@@ -30,15 +30,15 @@ test('commands and programs use the options that the store was last given', asyn
   assert.deepEqual(await optionsOf(folder.dir), { minFirstGenerationAge: 0, minAge: 7 * 86_400_000 });
   assert.match((await host.run(['info', folder.dir, 's'])).stdout, /compaction\.minAge +7 ?d/);
   assert.match((await host.run(['dump', folder.path('manifest', 'COMPACTION-OPTIONS')])).stdout, /minAge=604800000/);
-  await (await folder.open({ compaction: {} })).close();
+  await (await folder.open({ compaction: null })).close();
   assert.equal(await optionsOf(folder.dir), undefined);
 });
 
 test('a restored store has the options of the latest backup, and a target notes only their changes', async (t) => {
   const folder = new StoreFolder(t);
   const target = join(folder.parent, 'target');
-  for (const [index, compaction] of [undefined, EAGER, EAGER, { minAge: 1 }, undefined].entries()) {
-    const store = await folder.open({ compaction: compaction ?? {} });
+  for (const [index, compaction] of [undefined, EAGER, EAGER, { ...EAGER, minAge: 1 }, undefined].entries()) {
+    const store = await folder.open({ compaction: compaction ?? null });
     await store.stream('s');
     await host.run(['backup', folder.dir, target, '--keep', '1']);
     await store.close();

@@ -35,7 +35,7 @@ suite('compaction settings', () => {
       const { least, most, unit } = COMPACTION_OPTIONS[name];
       refused({ [name]: least - 1 }, `compaction.${name}`, unit);
       if (most !== Infinity) refused({ [name]: most + 1 }, `compaction.${name}`);
-      for (const value of [NaN, '5', null, -Infinity]) refused({ [name]: value }, `compaction.${name}`);
+      for (const value of [NaN, '5', false, -Infinity]) refused({ [name]: value }, `compaction.${name}`);
       if (unit !== 'ratio') refused({ [name]: least + 0.5 }, `compaction.${name}`);
     }
   });

@@ -141,7 +141,7 @@ const OPEN_OPTIONS: readonly (readonly [name: string, right: readonly string[], 
     ['maxRecordBytes', [], (maxRecordBytes) => ({ maxRecordBytes })],
     ['cacheBytes', ['2 ** 53'], (cacheBytes) => ({ cacheBytes })],
     ['tracking.budget', [], (budget) => ({ tracking: { budget } })],
-    ['compaction.maxAge', [], (maxAge) => ({ compaction: { maxAge } })],
+    ['compaction.maxAge', ['null'], (maxAge) => ({ compaction: { maxAge } })],
   ];
 
 async function firstBatch(stream: Stream): Promise<RecordBatch> {

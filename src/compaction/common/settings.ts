@@ -35,8 +35,8 @@ export function compactionSettings(
   checkOptionNames(options, NAME_SET, 'open', 'compaction.');
   const entries = NAMES.map((name): [OptionName, number] => [name, checked(name, options[name])]);
   const settings = Object.fromEntries(entries) as Record<OptionName, number>;
-  if (options.jobBytes === undefined) settings.jobBytes = Math.min(settings.jobBytes, memory.mergeBytes);
-  if (options.maxConcurrentJobs === undefined) {
+  if (!isSet(options.jobBytes)) settings.jobBytes = Math.min(settings.jobBytes, memory.mergeBytes);
+  if (!isSet(options.maxConcurrentJobs)) {
     const fitting = Math.max(1, Math.floor(memory.mergeBytes / settings.jobBytes));
     settings.maxConcurrentJobs = Math.min(settings.maxConcurrentJobs, fitting);
   }
@@ -59,9 +59,14 @@ export function compactionSettings(
   return settings;
 }
 
+/** Whether an option has a value: `null` asks for the default. */
+export function isSet(option: unknown): boolean {
+  return option !== undefined && option !== null;
+}
+
 function checked(name: OptionName, given: unknown): number {
   const { default: fallback, least, most, unit } = COMPACTION_OPTIONS[name];
-  if (given === undefined) return fallback;
+  if (!isSet(given)) return fallback;
   const convert = unit === 'milliseconds' ? toMilliseconds : toBytes;
   const value: unknown = unit === 'ratio' || unit === 'count' ? given : convert(`compaction.${name}`, given);
   const whole = unit === 'ratio' || value === Infinity || Number.isSafeInteger(value);

@@ -12,7 +12,7 @@ import {
 import { readDuration, readSize } from '../../units/quantities.ts';
 import { checked } from './arguments.ts';
 
-type Change = readonly [name: CompactionOptionName, value: number | undefined];
+type Change = readonly [name: CompactionOptionName, value: number | null];
 
 export interface CompactionFlags {
   readonly compaction?: readonly Change[];
@@ -45,7 +45,7 @@ function parseChange(text: string): Change {
     throw new InvalidArgumentError(`Use name=value: ${fix}.`);
   }
   const name = given as CompactionOptionName;
-  if (value === 'default') return [name, undefined];
+  if (value === 'default') return [name, null];
   const { unit, least, most } = COMPACTION_OPTIONS[name];
   const isPlain = unit === 'ratio' || unit === 'count' || value === 'Infinity';
   const number = isPlain

@@ -82,7 +82,7 @@ export async function checkSettings(settings: StreamSettings, known?: StreamAcce
   }
   await asUsage(() => configOf(streamOptionsOf(settings), known?.config));
   if (known === undefined) return;
-  const tombstones = toMilliseconds('tombstoneRetention', known.compaction?.tombstoneRetention);
+  const tombstones = toMilliseconds('tombstoneRetention', known.compaction?.tombstoneRetention ?? undefined);
   await confirmSettings(settings, await known.info(), (range) => known.read(range), tombstones);
 }
 

@@ -1,4 +1,4 @@
-/** The file beside the manifest that holds the compaction options of the last writer. */
+/** The file beside the manifest that holds the compaction options that the store remembers. */
 import { join } from 'node:path';
 import { changeFile, replaceFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
