@@ -8,7 +8,7 @@ import { atOnce } from '../../src/base/slices.ts';
 import { JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
 import { layOut } from '../../src/compaction/job/layout-planner.ts';
 import { findJobs } from '../../src/compaction/plan/plan.ts';
-import { CLEANER_INTERVAL } from '../../src/compaction/view/deadlines.ts';
+import { CLEANER_INTERVAL } from '../../src/compaction/view/grace.ts';
 import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
 import { cutSteps, fitsOneStep, InputRuns } from '../../src/compaction/job/step-planner.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';

@@ -15,6 +15,8 @@ export interface GarbageSurvey extends Deletable {
   readonly timeLeft: number;
   /** The number of an object that has this `timeLeft`; 0 without any under a deadline. */
   readonly strictest: number;
+  /** The milliseconds since the earliest deadline of what was committed: `-Infinity` without one. */
+  readonly overdue: number;
   /** Keys of what was never committed, and has waited for the age that was asked for. */
   readonly abandoned: readonly string[];
   /** The size of the rest, and the milliseconds since its earliest deadline: `-Infinity` without one. */
@@ -60,6 +62,7 @@ export function surveyOf(parts: readonly GarbagePart[], now: number, age: number
     since: keptBelow === 0 ? 0 : others.reduce((time, { stateAt }) => Math.min(time, stateAt), committed.stateAt),
     timeLeft: Math.max(0, committed.timeLeft ?? Infinity),
     strictest: committed.strictest,
+    overdue: now - (committed.rewriteBy ?? Infinity),
     abandoned: others.flatMap(({ abandoned, stateAt }) => (now - stateAt >= age ? (abandoned ?? []) : [])),
     kept: { bytes: kept.bytes, overdue: now - (kept.rewriteBy ?? Infinity) },
   };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
-import { CLEANER_INTERVAL } from '../../src/compaction/view/deadlines.ts';
+import { CLEANER_INTERVAL } from '../../src/compaction/view/grace.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { coded } from '../support/test-store.ts';
 import { DAY, keyed, HOUR, MINUTE, plain, World } from './world.ts';

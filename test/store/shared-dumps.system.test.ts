@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, suite, test, type TestContext } from 'node:test';
+import { DUMP_GRACE } from '../../src/compaction/view/grace.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { MillraceError, open, type OpenOptions, type Store, type StreamOptions } from '../../src/index.ts';
 import { postgres } from '../../src/postgres.ts';
@@ -103,6 +104,16 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     assert.deepEqual([await copiesAt(other, HOUR / 2), await copiesAt(other, 2 * HOUR)], [2, 1]);
   });
 
+  test("keeps what an operator has set beside a program's other options, until a deadline needs less", async (t) => {
+    const { enter, copiesAt } = siteOf(t);
+    await (await enter({ [TUNING]: { changes: { deleteGrace: 8 * DAY } } })).close();
+    const store = await enter({ compaction: { maxConcurrentJobs: 1 } });
+    await merge(store, { deletionDeadline: 9 * DAY });
+    assert.equal(await copiesAt(store, 7 * DAY), 2);
+    await (await store.stream('s')).configure({ deletionDeadline: 8 * DAY });
+    assert.equal(await copiesAt(store, 7 * DAY), 1);
+  });
+
   test('ends for all older objects when a stream with a short deadline is deleted', async (t) => {
     const { enter, copiesAt } = siteOf(t);
     const store = await enter({ compaction: false });
@@ -170,7 +181,7 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     let isDown = true;
     const goes = (key: string): boolean => !isDown || marked.has(key) || key < garbage[0]!.key;
     const objects = { delete: async (keys: string[]) => keys.filter(goes) } as unknown as ObjectStore;
-    const start = (): Collector => new Collector(coordinator, objects, () => Infinity, undefined, true);
+    const start = (): Collector => new Collector(coordinator, objects, () => Infinity, undefined, DUMP_GRACE);
     const waiting = async (): Promise<number> => (await coordinator.stats()).objects.deleting;
     assert.equal(await waiting(), 4_501);
     assert.equal(await start().collect(5_000, true), 1_002);
@@ -194,7 +205,7 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     const [listings, due] = [t.mock.method(inner, 'listObjects'), t.mock.method(inner, 'oldestGarbage')];
     const doubt = new MillraceError('ERR_MILLRACE_NOT_OWNER', 'a copy');
     const restriction = { doubt, isOwner: false, keptBelow, review: () => Promise.resolve() };
-    const collector = new Collector(inner, new MemoryObjectStore(), () => Infinity, restriction, true);
+    const collector = new Collector(inner, new MemoryObjectStore(), () => Infinity, restriction, DUMP_GRACE);
     assert.deepEqual([await collector.collect(1_000, false), await collector.collect(1_000, false)], [3, 0]);
     const answers = await Promise.all(due.mock.calls.map(({ result }) => result!));
     assert.deepEqual([listings.mock.callCount(), answers.flat().length], [0, 3]);

@@ -2,7 +2,6 @@
  * Decides what is to be done: pure, from a view of the objects to jobs, most urgent first. No object is in two of them.
  */
 import type { Sliced } from '../../base/slices.ts';
-import { allowsDumpGrace, DUMP_GRACE } from '../../limits/compaction-options.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import type { Plan, Planner, PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction, planKeyDeadlines, planOverfull } from './plan-keys.ts';
@@ -11,6 +10,7 @@ import { withPacking } from './plan-packing.ts';
 import { planAged, planDeadlines, planDirty, planForced, planTracking } from './plan-rewrite.ts';
 import { planPiledRuns } from './plan-runs.ts';
 import { expiringTombstones, planTombstones } from './plan-tombstones.ts';
+import { DUMP_GRACE, graceOf, shortGrace } from '../view/grace.ts';
 import { holdsStream, type ObjectFacts } from '../view/view.ts';
 
 /** Deadlines are promises: they even take objects from a merge that has steps left. */
@@ -36,8 +36,9 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
   // Under steady appends, a call that took on later flushes would never end.
   const isLater = ({ generation, committedAt }: ObjectFacts): boolean => generation === 0 && committedAt > requestedAt;
   const isWanted = (object: ObjectFacts): boolean => streamId === undefined || holdsStream(object, streamId);
-  const waitsForDumps = request.keepsDumps === true && allowsDumpGrace(view.shortestDeadline);
-  const settings = waitsForDumps ? { ...request.settings, deleteGrace: DUMP_GRACE } : request.settings;
+  const grace = request.keepsDumps === true ? DUMP_GRACE : graceOf(request.settings);
+  const isShortened = (view.shortestDeadline ?? Infinity) < grace.leastDeadline;
+  const settings = { ...request.settings, deleteGrace: isShortened ? shortGrace(grace.length) : grace.length };
   const { minAge } = settings;
   const isRipe = (object: ObjectFacts): boolean => object.generation === 0 || view.now - object.committedAt >= minAge;
   let free = view.objects.filter((object) => !object.claimed && !isLater(object) && isWanted(object));

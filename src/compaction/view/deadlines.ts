@@ -5,11 +5,9 @@ import { isEarly } from '../../base/early-time.ts';
 import { mayBeDue, SHORT_DEADLINE } from '../../coordinator/object-deadline.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { isCompacted } from '../common/generation.ts';
+import { CLEANER_INTERVAL, shortGrace } from './grace.ts';
 import type { StreamPart } from './stream-parts.ts';
 import type { ObjectFacts } from './view.ts';
-
-/** How often objects whose grace has passed are deleted, at the latest. */
-export const CLEANER_INTERVAL = 120_000;
 
 /** When a rewrite starts so that the bytes are physically gone by `rewriteBy`. */
 export function deadlineStart(rewriteBy: number, settings: CompactionSettings): number {
@@ -53,7 +51,8 @@ export function rewriteByOf(
   settings: CompactionSettings,
 ): number | undefined {
   const { rewriteBy, committedAt } = object;
-  const startingNow = now - deadlineStart(0, settings);
+  // A rewrite for this date starts now, however far a deadline has shortened the grace.
+  const startingNow = now + settings.deadlineMargin + shortGrace(settings.deleteGrace) + CLEANER_INTERVAL;
   let due = rewriteBy ?? Infinity;
   for (const dates of dead) {
     // The rules of a deleted stream are unknown, so nothing is gained by waiting.

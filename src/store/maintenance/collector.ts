@@ -1,6 +1,7 @@
 /** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
 import { detached } from '../../base/detached.ts';
 import { Turns } from '../../base/turns.ts';
+import type { Grace } from '../../compaction/view/grace.ts';
 import { type GarbageSurvey, isKept } from '../../coordinator/garbage-survey.ts';
 import { type Coordinator, COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
 import { timeLeft } from '../../coordinator/object-deadline.ts';
@@ -46,11 +47,11 @@ export interface OwnershipStats {
   readonly isOwner: boolean;
   /** Bytes of obsolete objects that stay for that reason, as of the latest round of housekeeping. */
   readonly keptBytes: number;
-  /** Milliseconds past the most overdue deletion deadline among them; 0 without one. */
+  /** Milliseconds past the most overdue deletion deadline of an obsolete object, whatever keeps it; 0 without one. */
   readonly deadlineOverdue: number;
 }
 
-const NOTHING_KEPT = { objects: 0, bytes: 0, overdue: 0 };
+const NOTHING_KEPT = { objects: 0, bytes: 0 };
 
 export class Collector {
   readonly counters: CollectorCounters = { deleted: 0, unconfirmed: 0 };
@@ -62,12 +63,13 @@ export class Collector {
   onFailure: (error: unknown) => void = () => undefined;
   readonly #coordinator: Coordinator;
   readonly #objects: ObjectStore;
-  readonly #allowanceBytes: (() => number) | undefined;
+  readonly #allowanceBytes: () => number;
   readonly #restriction: Restriction | undefined;
-  readonly #keepsDumps: boolean;
-  /** What is due in such a store, as of the latest look. */
+  readonly #grace: Grace | undefined;
+  /** What is due under that grace, as of the latest look. */
   #waiting: (GarbageSurvey & { readonly grace: number }) | undefined;
   #kept = NOTHING_KEPT;
+  #overdue = 0;
   #deadline = Infinity;
   #undeleted: MillraceError | undefined;
   #isFailing = false;
@@ -84,17 +86,17 @@ export class Collector {
   #prompted: Promise<void> | undefined;
 
   /**
-   * `allowanceBytes`: garbage that may wait now. Without it, every object gets the coordinator's whole grace.
-   * `keepsDumps`: the grace is `DUMP_GRACE` instead, which only deadlines shorten.
+   * `allowanceBytes`: garbage that may wait now for the coordinator's grace.
+   * `grace`: takes the place of the coordinator's, and only deadlines shorten it.
    */
   constructor(
     coordinator: Coordinator,
     objects: ObjectStore,
-    allowanceBytes?: () => number,
+    allowanceBytes: () => number = () => Infinity,
     restriction?: Restriction,
-    keepsDumps: boolean = false,
+    grace?: Grace,
   ) {
-    this.#keepsDumps = keepsDumps;
+    this.#grace = grace;
     this.#coordinator = coordinator;
     this.#objects = objects;
     this.#allowanceBytes = allowanceBytes;
@@ -103,8 +105,8 @@ export class Collector {
 
   get ownership(): OwnershipStats {
     const isOwner = this.#restriction?.isOwner ?? true;
-    const { bytes, overdue } = this.#restriction?.doubt === undefined ? NOTHING_KEPT : this.#kept;
-    return { isOwner, keptBytes: bytes, deadlineOverdue: overdue };
+    const { bytes } = this.#restriction?.doubt === undefined ? NOTHING_KEPT : this.#kept;
+    return { isOwner, keptBytes: bytes, deadlineOverdue: this.#overdue };
   }
 
   /** The shortest deletion deadline of a stream or of waiting garbage, in milliseconds; `Infinity` without one. */
@@ -119,12 +121,12 @@ export class Collector {
 
   /** Whether the disk is so full that less garbage than usual may wait. */
   get isTight(): boolean {
-    return (this.#allowanceBytes?.() ?? Infinity) < ALLOWANCE_BYTES;
+    return this.#allowanceBytes() < ALLOWANCE_BYTES;
   }
 
   /** A stream has this configuration from now on. */
   heed({ deletionDeadline = Infinity }: StreamConfig): void {
-    if (deletionDeadline === Infinity || this.#allowanceBytes === undefined) return;
+    if (deletionDeadline === Infinity) return;
     this.#heeded += 1;
     this.#setDeadline(Math.min(this.#deadline, deletionDeadline));
   }
@@ -136,13 +138,12 @@ export class Collector {
 
   /** There may be more garbage than the allowance. Never rejects: what fails is left to the next round. */
   prompt(): Promise<void> {
-    const allowanceBytes = this.#allowanceBytes;
-    if (allowanceBytes === undefined) return Promise.resolve();
+    if (this.#grace !== undefined) return Promise.resolve();
     this.#prompted ??= detached(() =>
       this.#deletions
         .take(async () => {
           this.#prompted = undefined;
-          while (await this.#hasExcess(allowanceBytes())) {
+          while (await this.#hasExcess(this.#allowanceBytes())) {
             // Every commit prompts: repeating a failure is left to the rounds.
             if ((await this.#delete(DELETE_AT_ONCE, false, this.#isFailing)) === 0) return;
           }
@@ -158,7 +159,12 @@ export class Collector {
   /** Deletes what is due and returns how many objects went. `hurried`: garbage under a deadline gets no grace. */
   async collect(atOnce: number, hurried: boolean): Promise<number> {
     if (this.#restriction?.doubt !== undefined) await this.#restriction.review();
-    const deleted = await this.#deletions.take(() => this.#delete(atOnce, hurried));
+    const deleted = await this.#deletions.take(async () => {
+      const count = await this.#delete(atOnce, hurried);
+      // What is overdue must be known while objects are held, and must not include what has just gone.
+      if (this.#holders > 0 || (count > 0 && this.#overdue > 0)) await this.survey();
+      return count;
+    });
     const error = this.#whyKept();
     if (error !== undefined) this.onFailure(error);
     return deleted;
@@ -229,23 +235,20 @@ export class Collector {
     return [...due.slice(passed), ...due.slice(0, passed)];
   }
 
-  /** Keys that go before their grace has passed. Updates `deadline` and what is kept on the way. */
+  /** Keys that go before their grace has passed. Updates `deadline`, what is kept and what is overdue on the way. */
   async #early(hurried: boolean): Promise<string[]> {
-    if (this.#allowanceBytes === undefined) {
-      if (this.#restriction?.doubt !== undefined) await this.#garbage();
-      return [];
-    }
     const heeded = this.#heeded;
     const deadline = (await this.#coordinator.streamRules()).shortestDeadline;
     const learn = (shortest: number): void =>
       this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
-    if (this.#keepsDumps) {
-      // No dump refers to an object that was never committed, so those get the usual grace.
+    if (this.#grace !== undefined) {
+      // No dump or backup refers to an object that was never committed, so those get the usual grace.
       const usual = COORDINATOR_TIMES_DEFAULT.deleteGrace;
       const survey = await this.#coordinator.surveyGarbage(usual, this.#restriction?.keptBelow ?? 0);
       learn(Math.min(deadline, survey.timeLeft));
-      this.#kept = { objects: 0, bytes: survey.kept.bytes, overdue: Math.max(0, survey.kept.overdue) };
-      this.#waiting = { ...survey, grace: shortenedGrace(deadline, survey.timeLeft, hurried) };
+      this.#kept = { objects: 0, bytes: survey.kept.bytes };
+      this.#overdue = Math.max(0, survey.overdue, survey.kept.overdue);
+      this.#waiting = { ...survey, grace: shortenedGrace(this.#grace, deadline, survey.timeLeft, hurried) };
       return survey.abandoned.filter((key) => !this.#keeps(key));
     }
     const { now, garbage } = await this.#garbage();
@@ -271,10 +274,10 @@ export class Collector {
       else {
         kept.objects += 1;
         kept.bytes += object.bytes;
-        kept.overdue = Math.max(kept.overdue, now - (object.rewriteBy ?? Infinity));
       }
     }
     this.#kept = kept;
+    this.#overdue = all.reduce((most, { rewriteBy = Infinity }) => Math.max(most, now - rewriteBy), 0);
     return { now, garbage };
   }
 

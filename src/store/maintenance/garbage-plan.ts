@@ -1,8 +1,7 @@
-/** Which garbage goes before the default grace has passed. Pure. */
-import { CLEANER_INTERVAL } from '../../compaction/view/deadlines.ts';
-import { COORDINATOR_TIMES_DEFAULT, type ObjectDescription } from '../../coordinator/coordinator.ts';
+/** Which garbage goes before its grace has passed. Pure. */
+import { CLEANER_INTERVAL, type Grace, shortGrace } from '../../compaction/view/grace.ts';
+import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import { timeLeft } from '../../coordinator/object-deadline.ts';
-import { allowsDumpGrace, DUMP_GRACE } from '../../limits/compaction-options.ts';
 
 /** The grace, and the pause between two rounds, each take at most this share of a deletion deadline. */
 export const DEADLINE_SHARE: number = 1 / 4;
@@ -41,12 +40,12 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
 }
 
 /**
- * The grace that deadlines leave to a store that keeps garbage for its dumps.
+ * What deadlines leave of the grace of a shared store, or of one that was given.
  * `least` is the least `timeLeft` of its garbage. The result is for all objects: older ones may hold copies of the
  * same records, and a dump that lacks one object needs none of the others.
  */
-export function shortenedGrace(deadline: number, least: number, hurried: boolean): number {
-  if (allowsDumpGrace(deadline) && least >= DUMP_GRACE + CLEANER_INTERVAL) return DUMP_GRACE;
+export function shortenedGrace(grace: Grace, deadline: number, least: number, hurried: boolean): number {
+  if (deadline >= grace.leastDeadline && least >= grace.length + CLEANER_INTERVAL) return grace.length;
   const share = Math.floor(Math.min(deadline, least) * DEADLINE_SHARE);
-  return hurried ? 0 : Math.min(COORDINATOR_TIMES_DEFAULT.deleteGrace, share);
+  return hurried ? 0 : Math.min(shortGrace(grace.length), share);
 }

@@ -88,7 +88,7 @@ export class Janitor {
     }, CLOSING_TIME);
   }
 
-  /** One round, whatever the timer says. With the default grace, garbage under a deletion deadline does not wait. */
+  /** One round, whatever the timer says. Garbage whose grace a deletion deadline shortens does not wait. */
   round(): Promise<void> {
     return this.#task.run(() => this.#round(DELETE_AT_ONCE, true));
   }

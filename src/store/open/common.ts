@@ -61,14 +61,13 @@ export function sharedPaths({
 
 /** The coordinator of a directory, for its writer or a reader. */
 export function coordinatorOver(
-  { environment: { fileSystem, clock, random }, settings, opened }: Opening,
+  { environment: { fileSystem, clock, random }, opened }: Opening,
   ledger: Ledger,
   { paths, storeId }: StoreDirectory,
 ): TimedCoordinator<LocalCoordinator> {
   opened.push(() => ledger.close());
   const pauseMark = new PauseMark(fileSystem, paths.manifest);
-  const times = { deleteGrace: settings.compaction.deleteGrace };
-  return timedCoordinator(embeddedCoordinator(ledger, { storeId, pauseMark, random, times }), clock);
+  return timedCoordinator(embeddedCoordinator(ledger, { storeId, pauseMark, random }), clock);
 }
 
 export function backupSubject(

@@ -1,5 +1,6 @@
 /** Assembles one of the writers of a shared store. It has no lock, no WAL and nothing to recover. */
 import type { CompactionAgent } from '../../compaction/agent.ts';
+import { DUMP_GRACE, graceOf } from '../../compaction/view/grace.ts';
 import type { CoordinatorComponent } from '../../coordinator/component.ts';
 import type { SharedCoordinator } from '../../coordinator/coordinator.ts';
 import { InlineFlushes } from '../../flush/inline-flushes.ts';
@@ -29,7 +30,7 @@ export function openShared(
     const onOutage = (error: unknown): void => writer?.flush.noteOutage(error);
     const beforeCreation = async (): Promise<void> =>
       refuseUsedLocation(environment, given, sharedPaths({ environment, settings: given }));
-    const use = { onOutage, beforeCreation };
+    const use = { onOutage, beforeCreation, signal: given.signal };
     const { settings, coordinator: service, timings } = await connect(environment, given, component, opened, use);
     const opening = beginOpening(environment, settings, opened);
 
@@ -38,8 +39,8 @@ export function openShared(
     await admitWriter(guarding, location);
     const { objects, guard } = location;
     // Other processes may be reading any garbage, so none goes early for the sake of room.
-    const allowanceBytes = settings.isGraceGiven ? undefined : (): number => Infinity;
-    const collector = new Collector(service, objects, allowanceBytes, guard, keepsDumps(settings));
+    const grace = keepsDumps(settings) ? DUMP_GRACE : graceOf(settings.compaction);
+    const collector = new Collector(service, objects, undefined, guard, grace);
     const coordinator = guardedCoordinator(service, location, collector, true);
 
     const common = commonParts(opening, { coordinator, timings }, location);

@@ -1,5 +1,6 @@
 /** The room on the disk of a store with a directory: how much garbage may wait, and what compaction may borrow. */
 import type { Room } from '../../compaction/plan/plan-share.ts';
+import { graceOf } from '../../compaction/view/grace.ts';
 import type { LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { Job, JobPlan } from '../../coordinator/job.ts';
 import type { Change } from '../../coordinator/ledger.ts';
@@ -48,8 +49,10 @@ export class DiskRoom implements Room {
 
   constructor(parts: DiskRoomParts) {
     this.#parts = parts;
-    const allowanceBytes = parts.settings.isGraceGiven ? undefined : (): number => this.#allowanceBytes();
-    this.collector = new Collector(parts.coordinator, parts.objects, allowanceBytes, parts.guard);
+    const { settings, coordinator, objects, guard } = parts;
+    this.collector = settings.isGraceGiven
+      ? new Collector(coordinator, objects, undefined, guard, graceOf(settings.compaction))
+      : new Collector(coordinator, objects, () => this.#allowanceBytes(), guard);
     if (parts.reserve !== undefined && sharesDisk(parts, parts.reserve))
       this.#size = new ReserveSize(parts.reserve, parts.coordinator, parts.settings.growReserve);
   }

@@ -198,8 +198,8 @@ export const COMPACTION_METRICS: readonly MetricRow[] = [
     type: 'gauge',
     help: 'Time past the most overdue deletion deadline; 0 while all deadlines are met.',
     value: ({ compaction, ownership }) => {
-      const [committed, kept] = [compaction?.survey?.deadlineOverdue, ownership?.deadlineOverdue ?? 0];
-      return committed === undefined && kept === 0 ? undefined : Math.max(committed ?? 0, kept) / SECOND;
+      const [committed, garbage] = [compaction?.survey?.deadlineOverdue, ownership?.deadlineOverdue ?? 0];
+      return committed === undefined && garbage === 0 ? undefined : Math.max(committed ?? 0, garbage) / SECOND;
     },
   },
   {

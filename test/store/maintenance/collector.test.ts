@@ -76,12 +76,13 @@ suite('garbage under a deletion deadline', () => {
   }
 
   for (const call of ['compact', 'close'] as const) {
-    test(`is deleted by ${call} at once, unless a grace was given; other garbage only by close`, async () => {
+    test(`is deleted by ${call} at once, unless a given grace fits; other garbage only by close`, async () => {
       const given = { compaction: { deleteGrace: 60_000 } };
       for (const [stream, options, left] of [
         [deadline, {}, 0],
         [{}, {}, call === 'close' ? 0 : 1],
-        [deadline, given, 1],
+        [deadline, given, 0],
+        [{ deletionDeadline: HOUR }, given, 1],
       ] as const) {
         const [machine, store] = await oneSegment(stream, options);
         await store.compact();
@@ -90,6 +91,35 @@ suite('garbage under a deletion deadline', () => {
         assert.equal(machine.segments, left);
         await store.close();
       }
+    });
+  }
+
+  test('goes in the background, in time, under a longer grace that the store remembers', async () => {
+    const [machine, first] = await oneSegment({}, { compaction: { deleteGrace: HOUR } });
+    await first.close();
+    await using store = await machine.open();
+    const stream = await store.stream('s');
+    await stream.configure(deadline);
+    await stream.trim(1);
+    await machine.pass(1_500);
+    assert.equal(machine.segments, 0);
+  });
+
+  for (const compaction of [{}, { deleteGrace: HOUR }]) {
+    test(`counts as overdue for as long as it cannot be deleted: ${JSON.stringify(compaction)}`, async () => {
+      const [machine, store] = await oneSegment(deadline, { compaction });
+      const overdue = (): number => Number(/^millrace_deadline_overdue_seconds (.*)$/m.exec(store.metrics())?.[1]);
+      const { onCall } = machine.disk;
+      store.on('deletionFailed', () => undefined);
+      machine.disk.onCall = ({ operation, path }) =>
+        operation === 'remove' && path.endsWith('.seg') ? { error: 'EACCES' } : undefined;
+      await store.deleteStream('s');
+      await machine.pass(5_000);
+      assert.deepEqual([machine.segments, Math.round(overdue())], [1, 3]);
+      machine.disk.onCall = onCall;
+      await store.compact();
+      assert.deepEqual([machine.segments, overdue()], [0, 0]);
+      await store.close();
     });
   }
 
