@@ -1,7 +1,7 @@
 /**
  * When a stream is so far above `retention.maxBytes` that its oldest run must be read and cut, because waiting for the
- * whole run to go would take too long. Except in tables, only runs that compaction wrote are cut. The newest
- * never is. `postgres/due-streams.ts` has the same rule in SQL.
+ * whole run to go would take too long. Except in tables, only runs that compaction wrote are cut.
+ * `postgres/due-streams.ts` has the same rule in SQL.
  */
 import type { FoundRun, OversizedStream } from './coordinator.ts';
 
@@ -12,7 +12,6 @@ export const ESTIMATE_MAX = 0.75;
 
 /** `oldest` is the stream's first readable run with records. One record is spared, because none can be divided. */
 export function isOversized({ maxBytes, userBytes, firstOffset }: OversizedStream, oldest: FoundRun): boolean {
-  if (userBytes <= oldest.userBytes) return false;
   const trimmedShare = Math.max(0, firstOffset - oldest.firstOffset) / (oldest.nextOffset - oldest.firstOffset);
   const trimmedBytes = Math.min(oldest.userBytes * trimmedShare, ESTIMATE_MAX * maxBytes);
   return userBytes - trimmedBytes - oldest.userBytes / oldest.records > CUT_ABOVE * maxBytes;

@@ -57,7 +57,7 @@ export class SizeCuts {
       // How much is left of a truncated run is not known.
       else if (run.endOffset === run.nextOffset) laterBytes += run.userBytes;
     }
-    if (oldest?.run.objectKey !== objectKey || oldest.run.userBytes === countedBytes) return undefined;
+    if (oldest?.run.objectKey !== objectKey) return undefined;
     const { offset = firstOffset, behindBytes } = await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes);
     const cut = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
     this.#cuts.set(streamId, cut);

@@ -120,8 +120,9 @@ export class TableCuts {
       if (run.records > 0 && live.bytes < maxBytes) await this.#count(run, from, maxBytes, live);
     }
     // Replaced values in front of all else go as the runs of any stream do.
-    const end = live.bytes >= maxBytes ? Infinity : await excessEnd(coordinator, streamId, maxBytes);
-    const offset = Math.min(live.oldestNeeded, end, newest.from);
+    const end =
+      live.bytes >= maxBytes ? Infinity : Math.min(await excessEnd(coordinator, streamId, maxBytes), newest.from);
+    const offset = Math.min(live.oldestNeeded, end);
     return offset > oldest.from ? { offset, epoch: oldest.epoch, objectKey: oldest.run.objectKey } : undefined;
   }
 

@@ -250,7 +250,7 @@ function oversizedStreams(open: OpenCoordinator): void {
     const job = (await coordinator.claimJob('worker', { kind: 'merge', inputKeys, hints: {} }, 60_000))!;
     const outputs = [mergedOutput(job, await reserveKey(coordinator))];
     await coordinator.commitJob({ jobId: job.jobId, token: job.token, outputs, dropped: [] });
-    assert.deepEqual(await named(), [], 'the newest run stays whole');
+    assert.deepEqual(await named(), [100, 600], 'also if that run is the newest');
     for (const streamId of ids) await commitRuns(coordinator, [sampleRun(streamId, 100, 1)]);
     assert.deepEqual(await named(), [100, 600, 799]);
     for (const streamId of ids) await coordinator.trim(streamId, 95);

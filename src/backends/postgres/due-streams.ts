@@ -84,15 +84,14 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
     SELECT stream_id AS "streamId", ${MAX_BYTES} AS "maxBytes", stream.user_bytes AS "userBytes",
       stream.first_offset AS "firstOffset", object.key AS "objectKey"
     FROM ${streams} AS stream CROSS JOIN LATERAL (
-      SELECT object_number, run.user_bytes, run.user_bytes::float8 / run.records AS record_bytes, run.user_bytes *
+      SELECT object_number, run.user_bytes::float8 / run.records AS record_bytes, run.user_bytes *
         (greatest(0, stream.first_offset - run.first_offset)::float8 / (run.next_offset - run.first_offset)) AS trimmed
       FROM ${runs} AS run
       WHERE run.stream_id = stream.stream_id AND end_offset > stream.first_offset AND run.records > 0
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest JOIN ${objects} AS object ON object.number = object_number
     WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${CUT_ABOVE} * ${MAX_BYTES}
-      AND (generation > 0 OR ${IS_TABLE})
-      AND stream.user_bytes > oldest.user_bytes AND ${within('stream_id')}
+      AND (generation > 0 OR ${IS_TABLE}) AND ${within('stream_id')}
       AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
         > ${CUT_ABOVE} * ${MAX_BYTES}
     ORDER BY stream_id`;

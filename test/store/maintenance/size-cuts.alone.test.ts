@@ -57,15 +57,29 @@ test('a limit that is set or lowered cuts a large run, down to the newest record
   }
 });
 
-test('the newest run stays whole, also when another stream has it rewritten', async (t) => {
-  const store = await new SimulatedHost(t).open();
+for (const cleanup of ['delete', 'compact'] as const) {
+  test(`a lower limit cuts the only run of a quiet stream with cleanup ${cleanup}`, async (t) => {
+    const host = new SimulatedHost(t);
+    const store = await host.open();
+    const log = await store.stream('log', { cleanup });
+    const keyed = () => records(300, 990).map((value) => ({ key: noise(10), value }));
+    await merge(store, [log], keyed(), keyed());
+    for (const maxBytes of [400_000, 10_001, 1]) {
+      await log.configure({ retention: { maxBytes } });
+      await host.pass(MINUTE, 6);
+      assert.equal(await countOf(log), Math.ceil(maxBytes / 1_000));
+    }
+  });
+}
+
+test('a single flush above the limit is cut once compaction has rewritten it', async (t) => {
+  const host = new SimulatedHost(t);
+  const store = await host.open();
   const log = await store.stream('log', { ifNew: { retention: { maxBytes: 1_000 } } });
   await log.appendMany(records(100));
   await store.flush();
-  await flushOneMore(store, [await store.stream('other')]);
-  assert.ok((await store.compact({ force: true })).jobs > 0);
-  await store.compact();
-  assert.equal(await countOf(log), 100);
+  await host.pass(35 * MINUTE, 35);
+  assert.equal(await countOf(log), 10);
 });
 
 test('truncated records do not count towards what a cut keeps', async (t) => {
