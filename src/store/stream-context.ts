@@ -34,7 +34,7 @@ export function streamContext(
   removals: Removals,
   exitFlush: ExitFlush,
   consumers: ConsumerTies,
-  guards: StoreGuards,
+  guards: StoreGuards & Pick<StreamContext, 'findStream'>,
 ): StreamContext {
   const { coordinator, segments, writer, followers, compression } = parts;
   const tail = tailOf(parts, removals, () => guards.trimming());
@@ -61,6 +61,7 @@ export function streamContext(
       freeBytes,
     }),
     pagesAhead: new PagesAhead(),
+    findStream: (name) => guards.findStream(name),
     objectSize: (key) => parts.objects.size(key),
     loopShare: new LoopShare(),
     tail,

@@ -12,6 +12,7 @@ import type { OffsetGuards } from '../tracking/offset-guards.ts';
 import type { Trackers } from '../tracking/trackers.ts';
 import type { CallOrder } from './call-order.ts';
 import type { PagesAhead } from './feed/pages-ahead.ts';
+import type { Stream } from './stream.ts';
 import type { StreamTail } from './tail.ts';
 
 /** What a stream or a feed's index, the source, has to do for its consumers of `millrace/consume`. */
@@ -70,6 +71,8 @@ export interface StreamContext extends BatchSource, InfoSource {
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */
   laneFor(streamId: number): Lane;
+  /** Another stream of the store, as it is. */
+  findStream(name: string): Promise<Stream | undefined>;
   objectSize(key: string): Promise<number | undefined>;
   readonly tail: StreamTail;
   /** Who decides a batch or a conditional append. */

@@ -2,20 +2,22 @@
 import { MillraceError } from '../errors/millrace-error.ts';
 import { haveSameSettings, metadataTextOf, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../record/stream-config.ts';
 import { configOf, type Opening } from './stream-options.ts';
+import { hasOnlyPlainMark } from './topic-settings.ts';
 
-/** Whether it has no setting, as when a reader has created the stream. */
+/** Whether it has no setting, as when a reader or a Kafka client has created the stream. */
 export function isBlank(config: StreamConfig): boolean {
-  return haveSameSettings(config, STREAM_CONFIG_DEFAULT) && metadataTextOf(config) === undefined;
+  if (!haveSameSettings(config, STREAM_CONFIG_DEFAULT)) return false;
+  return metadataTextOf(config) === undefined || hasOnlyPlainMark(config);
 }
 
-/** What `opening` makes of a stream's `config`. `isUnwritten`: the stream has never had a record. */
+/** What `opening` makes of a stream's `config`. `isUnwritten`: it, or its topic, has never had a record. */
 export function openedConfig(
   stream: string,
   config: StreamConfig,
   opening: Opening,
   isUnwritten: boolean,
 ): StreamConfig {
-  if (isUnwritten && isBlank(config)) return opening.config;
+  if (isUnwritten && isBlank(config)) return configOf(opening.config, config);
   const wanted = configOf(opening.changes ?? {}, config);
   // A table's `maxBytes` does not count its replaced values, which would then push out live ones.
   const keepsLess = wanted.cleanup === 'compact' || config.retention.maxBytes !== undefined;

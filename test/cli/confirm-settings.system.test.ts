@@ -3,7 +3,9 @@ import { after, suite, test, type TestContext } from 'node:test';
 import { confirmSettings } from '../../src/products/cli/confirm-settings.ts';
 import type { StreamSettings } from '../../src/products/cli/stream-settings.ts';
 import type { RecordInput, Stream } from '../../src/index.ts';
+import { Topics } from '../../src/products/kafka/topics/topics.ts';
 import { served } from '../server/server-fixture.ts';
+import { brokerContext } from '../support/kafka.ts';
 import { openStore, StoreFolder } from '../support/test-store.ts';
 import { CliHost } from './cli-process.ts';
 
@@ -49,10 +51,7 @@ suite('a setting that would remove records', () => {
 
   test('may be a size below what the stream holds, unless the limit was as low before', async (t) => {
     const stream = await streamWith(t, aged(0, 0, 0));
-    assert.match(
-      await refusal(stream, { maxBytes: 10 }),
-      /--max-bytes 10B would remove about 2 of.*now or as more are appended/,
-    );
+    assert.match(await refusal(stream, { maxBytes: 10 }), /--max-bytes 10B would remove about 2 of.*now or later/);
     assert.equal(await refusal(stream, { maxBytes: 30, maxAge: 'none', deletionDeadline: 1 }), '');
     await stream.configure({ retention: { maxBytes: 10 } });
     assert.equal(await refusal(stream, { maxBytes: 10 }), '');
@@ -116,4 +115,18 @@ suite('a setting that would remove records', () => {
       assert.match(await host.succeed(['configure', place, 's', ...lifted]), /retention +7d\ndeletion deadline +90s/);
     });
   }
+});
+
+test('configure asks before a limit of a Kafka topic removes the records of another partition', async (t) => {
+  const folder = new StoreFolder(t);
+  const store = await folder.open();
+  const topics = new Topics(brokerContext(store));
+  await topics.recovered;
+  await topics.create('s', 2);
+  await (await store.stream('s@1')).appendMany(aged(9, 1));
+  await store.close();
+  const { stderr } = await host.run(['configure', folder.dir, 's', '--max-age', '7d']);
+  assert.match(stderr, /would remove 1 of the 2 records in s@1/);
+  assert.equal((await host.run(['configure', folder.dir, 's', '--max-age', '10d'])).code, 0);
+  assert.deepEqual((await (await folder.open()).stream('s@1')).config.retention, { maxAge: 10 * DAY });
 });
