@@ -6,13 +6,12 @@ import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/cursor.ts';
 import type { Lane } from '../append/lane.ts';
 import type { Spill } from '../read/spill.ts';
-import type { InfoSource } from '../read/stream-info.ts';
+import type { InfoSource, StreamInfo } from '../read/stream-info.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import type { OffsetGuards } from '../tracking/offset-guards.ts';
 import type { Trackers } from '../tracking/trackers.ts';
 import type { CallOrder } from './call-order.ts';
 import type { PagesAhead } from './feed/pages-ahead.ts';
-import type { Stream } from './stream.ts';
 import type { StreamTail } from './tail.ts';
 
 /** What a stream or a feed's index, the source, has to do for its consumers of `millrace/consume`. */
@@ -71,8 +70,8 @@ export interface StreamContext extends BatchSource, InfoSource {
   writer(): Lane;
   /** As `writer`, for appends to a stream: throws also when another lane has it. */
   laneFor(streamId: number): Lane;
-  /** Another stream of the store, as it is. */
-  findStream(name: string): Promise<Stream | undefined>;
+  /** The `Stream` of that name, as it is. Naming that type here would make an import cycle. */
+  findStream(name: string): Promise<{ info(): Promise<StreamInfo> } | undefined>;
   objectSize(key: string): Promise<number | undefined>;
   readonly tail: StreamTail;
   /** Who decides a batch or a conditional append. */

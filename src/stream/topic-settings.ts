@@ -46,9 +46,9 @@ export async function areOthersUnwritten(context: StreamContext, head: Named): P
 }
 
 /**
- * Calls `configure`, which makes `changes` to `head`, and `configureOther` for each other partition, without `metadata`.
- * The head comes last, so after a crash the broker reports no new limit that a partition lacks, and `ifNew` applies
- * again.
+ * Calls `configure`, which makes `changes` to `head`, and `configureOther` for each other partition, without
+ * `metadata`. The head comes last, so after a crash the broker reports no new limit that a partition lacks, and `ifNew`
+ * applies again.
  */
 export async function configureTopic(
   context: StreamContext,
