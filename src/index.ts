@@ -85,4 +85,4 @@ export type { WorkerFiles } from './thread/worker-files.ts';
 export { isMillraceError, MillraceError } from './errors/millrace-error.ts';
 export type { ErrorDetails } from './errors/millrace-error.ts';
 export type { ErrorCode, ErrorKind } from './errors/codes.ts';
-export type { DurationInput, PathInput, SizeInput, TimeInput } from './units/values.ts';
+export type { BoundInput, DurationInput, PathInput, SizeInput, TimeInput } from './units/values.ts';

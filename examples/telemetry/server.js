@@ -53,7 +53,7 @@ export function telemetryServer(telemetry) {
 
 /** `Date.parse` would guess: it reads `5` as May 2001, and a time without a zone in that of the server. */
 function rangeOf(since, until) {
-  const timeOf = (text) => (text ? Temporal.Instant.from(text).epochMilliseconds : undefined);
+  const timeOf = (text) => (text ? new Date(Temporal.Instant.from(text).epochMilliseconds) : undefined);
   try {
     return { since: timeOf(since), until: timeOf(until) };
   } catch {

@@ -55,8 +55,9 @@ export async function openTelemetry(store) {
     /** Adds up the parts that the rollup has stored. */
     async minutes(device, { since = 0, until = Date.now() }) {
       const stream = await store.findStream(`rollup.${device}`);
+      const range = { since: new Date(startOfDay(since)), until: new Date(until) };
       const minutes = new Map();
-      for await (const { value } of stream?.json().read({ since: startOfDay(since), until }) ?? []) {
+      for await (const { value } of stream?.json().read(range) ?? []) {
         // JSON stores a sum that has overflowed as null, which must not count as 0.
         for (const [minute, count, sum] of value) add(minutes, minute, count, sum ?? NaN);
       }

@@ -9,7 +9,6 @@ import type { SnapshotRow } from '../coordinator/manifest/snapshot-rows.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import { isIndexName } from '../record/feed-definition.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
-import { isEvictionMarker } from '../record/tracking-eviction.ts';
 import { TrackingState } from '../record/tracking-state.ts';
 import { entriesOf } from '../tracking/tracking-loader.ts';
 import type { Outline } from './outline.ts';
@@ -119,7 +118,7 @@ async function offsetsOf(segments: SegmentAccess, runs: readonly FoundRun[]): Pr
   const snapshot = runs.findLastIndex((run) => run.trackingSnapshot);
   for (const run of runs.slice(Math.max(0, snapshot)).filter(hasTracking))
     state.apply((await entriesOf(segments, run)).entries);
-  return new Map([...state.offsets].filter(([reference]) => !isEvictionMarker(reference)));
+  return new Map(state.offsets);
 }
 
 function hasTracking(run: FoundRun): boolean {

@@ -7,7 +7,7 @@ import type { RunSnapshotRow, SnapshotRow, StreamFacts } from '../coordinator/ma
 import { formatObjectKey } from '../coordinator/object-key.ts';
 import { isConfigured } from '../coordinator/select-streams.ts';
 import { isIndexName } from '../record/feed-definition.ts';
-import { isDateMarker } from '../record/tracking-eviction.ts';
+import { isMarker } from '../record/tracking-eviction.ts';
 
 /** Of one stream: id, hash of the name, epoch, first and next offset, and hash of settings, metadata and consumers. */
 const FIELDS = 6;
@@ -27,7 +27,7 @@ export class Outline {
       [this.now, this.nextStreamId, this.nextObjectNumber] = [row.now, row.nextStreamId, row.nextObjectNumber];
     if (row.type === 'object') this.keys.set(row.number, formatObjectKey(row.number, row.nonce));
     if (row.type === 'stream') this.#addStream(row);
-    if (row.type === 'metadata' || (row.type === 'consumer' && !isDateMarker(row.reference))) this.#addDetail(row);
+    if (row.type === 'metadata' || (row.type === 'consumer' && !isMarker(row.reference))) this.#addDetail(row);
   }
 
   #addStream({ streamId, name, config, epoch, firstOffset, nextOffset }: StreamFacts): void {

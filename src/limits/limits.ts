@@ -117,8 +117,6 @@ assert(4 * SMALL_CHUNK_BYTES >= FRAME_BYTES_TARGET, 'the size of a call allows f
 /** Consumer references of a stream: one more is refused. */
 export const REFERENCES_MAX = 65_536;
 
-/** Days that an overtaken consumer is remembered, so that it can be told what it missed. */
-export const OVERTAKEN_DAYS = 7;
 /** Publishers that a stream remembers: with one more, the one that published least recently is forgotten. */
 export const PUBLISHERS_MAX = 65_536;
 /** Tracking in one frame: it fits the smallest slot, and a large state takes several frames. */

@@ -6,17 +6,22 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import { keyBytes } from '../record/record-input.ts';
 import { contentBytes, type RecordContent } from '../record/record-walk.ts';
 import { FieldConditions, type Where } from '../text/content-filter.ts';
-import { type TimeInput, timestampOf } from '../units/values.ts';
+import { boundOf } from '../units/place.ts';
+import { checkTimeUnit } from '../units/seconds.ts';
+import type { BoundInput } from '../units/values.ts';
 
 /** Which records a read returns. `limit` counts those that match. */
 export interface FilterOptions {
-  /** Only records with this timestamp or a later one, wherever they lie between `from` and `to`. Default no bound. */
-  readonly since?: TimeInput;
+  /**
+   * Only records with this timestamp or a later one, wherever they lie between `from` and `to`. A number from 1e9 to
+   * below 1e10 looks like seconds, and is refused. Default no bound.
+   */
+  readonly since?: BoundInput;
   /**
    * Only records with an earlier timestamp than this; otherwise as `since`. It does not end a reading with `follow`,
    * because such a record may still be appended. Default no bound.
    */
-  readonly until?: TimeInput;
+  readonly until?: BoundInput;
   /** Only records with this key, tombstones too; with `null`, only those without a key. Default all. */
   readonly key?: string | Uint8Array | null | undefined;
   /**
@@ -32,6 +37,13 @@ export function hasFilter({ since, until, key, where }: FilterOptions): boolean 
   return since !== undefined || until !== undefined || key !== undefined || where !== undefined;
 }
 
+/** For the options of a caller. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. */
+export function checkFilter(options: FilterOptions): void {
+  checkTimeUnit('since', options.since);
+  checkTimeUnit('until', options.until);
+  ReadFilter.of(options);
+}
+
 export class ReadFilter {
   readonly since: number;
   readonly until: number;
@@ -45,8 +57,8 @@ export class ReadFilter {
   readonly #where: FieldConditions | undefined;
 
   private constructor({ since, until, key, where }: FilterOptions) {
-    this.since = since === undefined ? -Infinity : timestampOf(since, 'since');
-    this.until = until === undefined ? Infinity : timestampOf(until, 'until');
+    this.since = since === undefined ? -Infinity : boundOf(since, 'since');
+    this.until = until === undefined ? Infinity : boundOf(until, 'until');
     this.isByContent = key !== undefined || where !== undefined;
     const bytes = key === undefined ? undefined : keyBytes(key);
     this.#key = bytes && Buffer.from(bytes);

@@ -3,8 +3,10 @@ import { checkFunction, checkSignal, flag, invalid, isPlainObject, shown } from 
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { nearestName } from '../errors/spelling.ts';
-import { type TimeInput, timestampOf, toTimestamp } from '../units/values.ts';
-import { FILTER_OPTIONS, type FilterOptions, ReadFilter } from './read-filter.ts';
+import { boundOf } from '../units/place.ts';
+import { checkTimeUnit } from '../units/seconds.ts';
+import { type BoundInput, toTimestamp } from '../units/values.ts';
+import { checkFilter, FILTER_OPTIONS, type FilterOptions } from './read-filter.ts';
 
 /** Where reading starts. */
 export type ReadFrom =
@@ -18,8 +20,8 @@ export type ReadFrom =
   | number
   /** At the first record with this timestamp or a later one, in offset order. */
   | {
-      /** Later records are returned whatever their time; `since` filters. */
-      readonly timestamp: TimeInput;
+      /** In the forms of `since`. Later records are returned whatever their time; `since` filters. */
+      readonly timestamp: BoundInput;
     }
   /** Behind the offset stored for this reference; at the oldest record when there is none. */
   | {
@@ -131,7 +133,7 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkFunction('skipped', options.skipped);
   if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
   if (options.to !== undefined) checkTo(options.to, options.reverse);
-  ReadFilter.of(options);
+  checkFilter(options);
   if (typeof from === 'object') checkFromNames(from);
 }
 
@@ -180,6 +182,7 @@ function isPlace(from: unknown): boolean {
   if (typeof from === 'number' || PLACES.has(from)) return true;
   if (typeof from !== 'object' || from === null) return false;
   if (!('timestamp' in from)) return 'reference' in from;
-  timestampOf(from.timestamp);
+  checkTimeUnit('from.timestamp', from.timestamp);
+  boundOf(from.timestamp as BoundInput);
   return true;
 }

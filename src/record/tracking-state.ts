@@ -3,7 +3,7 @@
  * in the flush and in a reader that loads a snapshot and the deltas behind it.
  */
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
-import { isTransientPublisher } from './tracking-eviction.ts';
+import { isMarker, isTransientPublisher } from './tracking-eviction.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from './tracking-format.ts';
 
 export interface PublisherMark {
@@ -44,8 +44,9 @@ export class TrackingState {
 
   apply(entries: Iterable<TrackingEntry>): void {
     for (const entry of entries) {
-      if (entry.type === TRACKING_ENTRY.offset) this.#offsets.set(entry.reference, entry.offset);
-      else if (entry.type === TRACKING_ENTRY.offsetRemoved) this.#offsets.delete(entry.reference);
+      if (entry.type === TRACKING_ENTRY.offset) {
+        if (!isMarker(entry.reference)) this.#offsets.set(entry.reference, entry.offset);
+      } else if (entry.type === TRACKING_ENTRY.offsetRemoved) this.#offsets.delete(entry.reference);
       else if (entry.type === TRACKING_ENTRY.publisherRemoved) this.#remove(entry.reference);
       else if (entry.type === TRACKING_ENTRY.cut) this.cut(entry.offset);
       else this.published(entry.reference, entry.publishingId, entry.offset);

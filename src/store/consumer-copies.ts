@@ -13,7 +13,8 @@ export async function eraseAll(stream: Stream, deadline: number): Promise<void> 
 }
 
 export async function shorten(stream: Stream, deletionDeadline: number): Promise<void> {
-  if (deletionDeadline < (stream.config.deletionDeadline ?? Infinity)) await stream.configure({ deletionDeadline });
+  if (deletionDeadline < (stream.config.deletionDeadline ?? Infinity))
+    await stream.configure({ deletionDeadline: `${deletionDeadline}ms` });
 }
 
 /** Only reads. If the stream of any copy has a deadline, it returns the erasure of all that there are now. */

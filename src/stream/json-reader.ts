@@ -1,4 +1,5 @@
 /** Parses what a stream or a feed reads, and applies `onInvalid`. */
+import { isUtf8 } from 'node:buffer';
 import { throwIfAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -9,7 +10,7 @@ import type { StreamRecord } from '../record/record-batch.ts';
 
 /** A record whose value was parsed. `null` values are tombstones. */
 export interface JsonRecord<T> extends Omit<StreamRecord, 'value' | 'key' | 'headers'> {
-  /** The key as text; `null` without one. */
+  /** The key as text; `null` without one. A record whose key is not UTF-8 is invalid. */
   readonly key: string | null;
   /** In order, with their values as UTF-8 text. Read binary ones through the `Stream`. */
   readonly headers: readonly [name: string, value: string | null][];
@@ -146,25 +147,39 @@ export function parsed<T>(record: StreamRecord): JsonRecord<T> {
   return {
     offset,
     timestamp,
-    key: key === null ? null : key.toString(),
+    key: key === null ? null : keyText(record, key),
     value: value === null ? null : parseValue<T>(record, value),
     headers: headers.length === 0 ? NO_HEADERS : headers.map(([name, bytes]) => [name, bytes && bytes.toString()]),
     epoch,
   };
 }
 
-function parseValue<T>(record: StreamRecord & { stream?: string; position?: number }, value: Buffer): T {
+/** Decoding replaces what is not UTF-8 with U+FFFD, which would make different keys equal. */
+function keyText(record: StreamRecord, key: Buffer): string {
+  const text = key.toString();
+  if (text.includes('\uFFFD') && !isUtf8(key)) throw invalidRecord(record, 'has a key that is not UTF-8');
+  return text;
+}
+
+function parseValue<T>(record: StreamRecord, value: Buffer): T {
   try {
     return JSON.parse(value.toString()) as T;
   } catch (cause) {
-    const { offset, stream, position } = record;
-    const [place, source, details] =
-      stream === undefined || position === undefined
-        ? [`offset ${offset}`, 'stream', { offset }]
-        : [`position ${position} (offset ${offset} of ${stream})`, 'feed', { offset, stream, position }];
-    const message =
-      `the record at ${place} is not valid JSON: read it with ${source}.read(), ` +
-      "or pass over it with read({ onInvalid: 'skip' })";
-    throw new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details, cause });
+    throw invalidRecord(record, 'is not valid JSON', { cause });
   }
+}
+
+function invalidRecord(
+  { offset, stream, position }: StreamRecord & { stream?: string; position?: number },
+  problem: string,
+  options?: ErrorOptions,
+): MillraceError {
+  const [place, source, details] =
+    stream === undefined || position === undefined
+      ? [`offset ${offset}`, 'stream', { offset }]
+      : [`position ${position} (offset ${offset} of ${stream})`, 'feed', { offset, stream, position }];
+  const message =
+    `the record at ${place} ${problem}: read it with ${source}.read(), ` +
+    "or pass over it with read({ onInvalid: 'skip' })";
+  return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details, ...options });
 }

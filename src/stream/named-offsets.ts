@@ -1,6 +1,5 @@
 /** Calls that name an offset of their stream, which earlier calls may be yet to append or to cut. */
 import { forgetStart, unlessCoded } from '../coordinator/expiry-markers.ts';
-import { visibleOffset } from '../tracking/consumers.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { AffectsOffset } from './call-order.ts';
 import type { StreamContext } from './context.ts';
@@ -34,7 +33,7 @@ export function changeOffset<T>(
   return whenAssigned(context, stream, offset, call, (other) => other === reference);
 }
 
-/** Deletes its offset, and its state if it is one of `millrace/consume`. Returns whether it was listed. */
+/** Deletes its offset, and its state if it is one of `millrace/consume`. Returns whether it had either. */
 export async function deleteConsumer(
   context: StreamContext,
   stream: StreamState,
@@ -44,17 +43,17 @@ export async function deleteConsumer(
   const [{ consumers, order }, { streamId }] = [context, stream];
   const release = consumers.areKnown ? order.hold(stream, (other) => other === reference) : undefined;
   try {
-    const wasVisible = await deleteOffset(context, references, streamId, reference);
+    const hadOffset = await deleteOffset(context, references, streamId, reference);
     return (
       (await consumers.forget(streamId, reference, async () => references.store(reference, undefined, true))) ||
-      wasVisible
+      hadOffset
     );
   } finally {
     release?.();
   }
 }
 
-/** Returns whether the consumer was visible. The deletion keeps its place among the reference's changes. */
+/** Returns whether the consumer had an offset. The deletion keeps its place among the reference's changes. */
 async function deleteOffset(
   context: StreamContext,
   references: StreamReferences,
@@ -73,7 +72,7 @@ async function deleteOffset(
     const check = position.then((at) => void admit(at));
     await references.store(reference, undefined, true, check);
   } else if (admit(position)) await references.store(reference, undefined, true);
-  const wasVisible = visibleOffset(await position) !== undefined;
+  const hadOffset = (await position).offset !== undefined;
   await forgetStart(context.coordinator, streamId, reference).catch(unlessCoded);
-  return wasVisible;
+  return hadOffset;
 }

@@ -6,7 +6,8 @@ import { type CursorStart, type CursorTarget, readBatchesFrom, trimmed } from '.
 import { Halt } from '../read/halt.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import { type ReadFrom, type ReadOptions, skipsTrimmed } from '../read/read-options.ts';
-import { timestampOf } from '../units/values.ts';
+import { boundOf } from '../units/place.ts';
+import type { BoundInput } from '../units/values.ts';
 import type { Soon } from '../read/steps.ts';
 import type { StoredRange } from '../read/stream-info.ts';
 import type { StreamContext } from './context.ts';
@@ -119,7 +120,7 @@ async function search(
       throw trimmed(stream, stored + 1, firstOffset, from.reference);
     return movedTo(oldest, Math.min(next, stored + 1), true);
   }
-  const timestamp = timestampOf(from.timestamp);
+  const timestamp = boundOf(from.timestamp);
   const inMemory = tail.unflushed.firstOffset(streamId);
   const look = (): Promise<number | undefined> => offsetInRuns(context, streamId, timestamp);
   const inRuns = await (share(`time:${timestamp}`, look) ?? look());
@@ -194,8 +195,8 @@ function searched({ streamId, name }: CursorTarget): CursorTarget {
   return { streamId, name };
 }
 
-function justAfter(time: unknown): number {
-  return Math.floor(timestampOf(time)) + 1;
+function justAfter(time: BoundInput): number {
+  return Math.floor(boundOf(time)) + 1;
 }
 
 /** Adds where the option `to` ends the reading. */

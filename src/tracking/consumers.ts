@@ -1,6 +1,6 @@
 /** How far the consumers of a stream are, and how far behind: offsets and the end of the stream are of one moment. */
 import { ONE_RUN, type TrackedOffsets } from '../coordinator/coordinator.ts';
-import { isEvictionMarker, isOvertaken } from '../record/tracking-eviction.ts';
+import { isOvertaken } from '../record/tracking-eviction.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { DurableEnds, InfoSource } from '../read/stream-info.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
@@ -15,6 +15,8 @@ export interface ConsumerOffset {
   readonly offset: number;
   /** Offsets from there to the newest durable record. `stream.lags()` counts only those that have a record. */
   readonly lag: number;
+  /** Present if its next record has been removed, so that it has missed records which `lag` does not count. */
+  readonly overtaken?: true;
   /** Only for a consumer of `millrace/consume`: its unfinished records up to `offset`. `lag` includes them. */
   readonly waiting?: number;
   /** Only for a consumer of `millrace/consume`: how many records it has made dead letters so far. */
@@ -55,21 +57,26 @@ export async function consumerPosition(
   return { offset: offsets.get(reference), firstOffset };
 }
 
-/** The offset as users are told it: an overtaken one is kept for resuming alone, since no read can start behind it. */
-export function visibleOffset({ offset, firstOffset }: ConsumerPosition): number | undefined {
-  return offset === undefined || isOvertaken(offset, firstOffset) ? undefined : offset;
+/** The consumers of a stream by reference, and the log start from which their lags were counted. */
+export interface ConsumerList {
+  readonly consumers: ConsumerOffset[];
+  readonly firstOffset: number;
 }
 
-/** Those that are not overtaken, by reference. `references` is absent in a read-only store. */
+/** `references` is absent in a read-only store. */
 export async function consumerOffsets(
   source: Source,
   streamId: number,
   references: StreamReferences | undefined,
-): Promise<ConsumerOffset[]> {
+): Promise<ConsumerList> {
   const tracked = await trackedOffsets(source, streamId, references);
-  return lagsOf(tracked)
-    .filter(({ offset }) => !isOvertaken(offset, tracked.firstOffset))
-    .sort((left, right) => (left.reference < right.reference ? -1 : 1));
+  const consumers = lagsOf(tracked).sort((left, right) => (left.reference < right.reference ? -1 : 1));
+  return { consumers, firstOffset: tracked.firstOffset };
+}
+
+/** The lag of an overtaken consumer falls with each trim, so it would look healthy without a mark. */
+export function markOvertaken(consumers: readonly ConsumerOffset[], firstOffset: number): ConsumerOffset[] {
+  return consumers.map((one) => (isOvertaken(one.offset, firstOffset) ? { ...one, overtaken: true } : one));
 }
 
 export type LogRange = Pick<TrackedOffsets, 'firstOffset' | 'nextOffset'>;
@@ -79,11 +86,8 @@ export function lagOf(offset: number, { firstOffset, nextOffset }: LogRange): nu
   return Math.max(0, nextOffset - Math.max(offset + 1, firstOffset));
 }
 
-/** Overtaken ones too. */
 export function lagsOf({ offsets, ...range }: TrackedOffsets): ConsumerOffset[] {
-  return [...offsets]
-    .filter(([reference]) => !isEvictionMarker(reference))
-    .map(([reference, offset]) => ({ reference, offset, lag: lagOf(offset, range) }));
+  return Array.from(offsets, ([reference, offset]) => ({ reference, offset, lag: lagOf(offset, range) }));
 }
 
 /** `references` is absent in a read-only store, and for a stream that is not open. */

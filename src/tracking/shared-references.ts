@@ -8,7 +8,7 @@ import { required } from '../base/assert.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { isOvertaken } from '../record/tracking-eviction.ts';
+import { crowdedOut } from '../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
 import { MarkLookups, type MarkLookupsHost } from './mark-lookups.ts';
 import type { Duplicate } from './publisher-call.ts';
@@ -75,7 +75,6 @@ export class SharedReferences implements StreamReferences {
   readonly #checking = new Set<Promise<unknown>>();
   /** By reference, the last of them. Checks end in any order, and offsets are taken in that of their calls. */
   readonly #lastChecking = new Map<string, Promise<unknown>>();
-  #firstOffset = 0;
   #pendingSince = 0;
   readonly #writing = new Turns();
   #writtenAt: number;
@@ -380,16 +379,12 @@ export class SharedReferences implements StreamReferences {
 
   /** The log starts at `firstOffset` now. */
   trimmed(firstOffset: number): void {
-    this.#firstOffset = Math.max(this.#firstOffset, firstOffset);
-    for (const [reference, offset] of this.#known) {
-      if (isOvertaken(offset, this.#firstOffset)) this.#known.delete(reference);
-    }
+    for (const reference of crowdedOut(this.#known, firstOffset)) this.#known.delete(reference);
     this.#host.changed?.();
   }
 
   stats(): TrackerStats {
-    const offsets = applyOffsets(new Map(this.#known), this.#unwritten());
-    const references = [...offsets.values()].filter((offset) => !isOvertaken(offset, this.#firstOffset)).length;
+    const references = applyOffsets(new Map(this.#known), this.#unwritten()).size;
     const counts = { references, publishers: this.#publishers.size, deltas: this.#deltas };
     return { ...counts, interval: this.#interval, snapshots: 0, bytes: 0, share: 0 };
   }

@@ -9,7 +9,7 @@ import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.t
 import { MillraceError } from '../errors/millrace-error.ts';
 import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX } from '../limits/limits.ts';
 import { expiredProducers, EXPIRY_MARKER } from '../record/producer-expiry.ts';
-import { ageOvertaken, crowdedOut, dayOf, isOvertaken, isTransientPublisher } from '../record/tracking-eviction.ts';
+import { crowdedOut, isTransientPublisher } from '../record/tracking-eviction.ts';
 import { encodeTracking, TRACKING_ENTRY, trackingBytes, type TrackingEntry } from '../record/tracking-format.ts';
 import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
 import type { TrackingState } from '../record/tracking-state.ts';
@@ -76,10 +76,8 @@ export class StreamTracker implements StreamReferences {
   /** When the oldest of `#pending` was stored. */
   #pendingSince = 0;
   /** Consumers of `state` and `#pending` together, by where their offset is. */
-  #references = { overtaken: 0, atLogStart: 0, inLog: 0 };
+  #references = { belowStart: 0, inLog: 0 };
   readonly #time: SteadyTime;
-  /** The day on which overtaken consumers were last aged; `undefined` if the log start has moved since. */
-  #agedOn: number | undefined;
   /** What waits for its turn in the log: resolves when it is durable. */
   #turn: Promise<void> | undefined;
   /** The last write, until it is durable. */
@@ -220,7 +218,6 @@ export class StreamTracker implements StreamReferences {
   /** The log starts at `firstOffset` now. */
   trimmed(firstOffset: number): void {
     this.#firstOffset = firstOffset;
-    this.#agedOn = undefined;
     this.#recount();
     this.#host.changed?.();
   }
@@ -310,7 +307,7 @@ export class StreamTracker implements StreamReferences {
     return {
       interval: this.#interval,
       share: this.#recent.share(now),
-      references: this.#references.atLogStart + this.#references.inLog,
+      references: this.#references.belowStart + this.#references.inLog,
       publishers: this.state.publishers.size - Number(this.state.publishers.has(EXPIRY_MARKER)),
       deltas: this.#deltas,
       snapshots: this.#snapshots,
@@ -337,28 +334,18 @@ export class StreamTracker implements StreamReferences {
   #tally(offset: number | undefined, change: number): void {
     if (offset === undefined) return;
     if (offset >= this.#firstOffset) this.#references.inLog += change;
-    else if (isOvertaken(offset, this.#firstOffset)) this.#references.overtaken += change;
-    else this.#references.atLogStart += change;
+    else this.#references.belowStart += change;
   }
 
   #recount(): void {
-    this.#references = { overtaken: 0, atLogStart: 0, inLog: 0 };
+    this.#references = { belowStart: 0, inLog: 0 };
     for (const offset of this.offsets().values()) this.#tally(offset, 1);
   }
 
   /** Only storing adds references, so evicting along with it is enough, and an idle stream writes nothing. */
   #evict(): void {
-    const { overtaken, atLogStart, inLog } = this.#references;
-    if (overtaken + atLogStart + inLog > REFERENCES_MAX) {
-      for (const reference of crowdedOut(this.offsets(), this.#firstOffset)) this.#set(reference, undefined);
-    }
-    if (overtaken === 0) return;
-    const today = dayOf(this.#time.now());
-    if (today === this.#agedOn) return;
-    this.#agedOn = today;
-    for (const [reference, offset] of ageOvertaken(this.offsets(), this.#firstOffset, today)) {
-      this.#set(reference, offset);
-    }
+    if (this.#references.belowStart + this.#references.inLog <= REFERENCES_MAX) return;
+    for (const reference of crowdedOut(this.offsets(), this.#firstOffset)) this.#set(reference, undefined);
   }
 
   #arm(): void {

@@ -3,9 +3,11 @@ import { systemClock } from '../base/clock.ts';
 import { invalid } from '../errors/argument-checks.ts';
 import { readDate } from './dates.ts';
 import { readDuration } from './quantities.ts';
+import { exactTime } from './seconds.ts';
+import { type BoundInput, readOption, type TimeInput, timestampOf } from './values.ts';
 
 export interface Place {
-  readonly from: 'first' | 'last' | 'next' | number | Time;
+  readonly from: 'first' | 'last' | 'next' | number | { readonly timestamp: TimeInput };
 }
 
 export interface End {
@@ -32,7 +34,8 @@ const DATE_IN_DIGITS = /^((?:19|20)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])(?:([01]\d
 /** `first`, `last`, `next`, an offset, or `@` and milliseconds since the epoch or a date. `mended`: see `readDate`. */
 export function readPlace(text: string, mended: string = text): Place {
   if (text === 'first' || text === 'last' || text === 'next') return { from: text };
-  return { from: text.startsWith('@') ? readTime(text, mended) : wholeNumber(text, HELP) };
+  if (!text.startsWith('@')) return { from: wholeNumber(text, HELP) };
+  return { from: { timestamp: exactTime(readTime(text, mended).timestamp) } };
 }
 
 /** An offset. */
@@ -65,6 +68,12 @@ export function readBound(text: string, mended: string = text): Time {
     if (!DURATION.test(text)) throw error;
     return { timestamp: systemClock.now() - readDuration(text, 0), isRelative: true };
   }
+}
+
+/** A bound as the library takes it, in milliseconds since the epoch. `name` is the option's, and its error names it. */
+export function boundOf(bound: BoundInput, name: string = 'timestamp'): number {
+  if (typeof bound !== 'string') return timestampOf(bound, name);
+  return readOption(name, bound, (text) => readBound(text).timestamp);
 }
 
 /** Whether the bounds are in the wrong order on every day. A relative bound passes a fixed one as time goes on. */

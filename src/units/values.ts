@@ -18,6 +18,9 @@ export type TimeInput =
       readonly epochMilliseconds: number;
     };
 
+/** A time, a date as text such as `'2026-01-31T12:00:00Z'`, or text such as `'1h'` for the time so long ago. */
+export type BoundInput = TimeInput | string;
+
 /** Milliseconds, text with a unit such as `'7d'`, or a `Temporal.Duration` without months and years. */
 export type DurationInput =
   | number
@@ -54,12 +57,12 @@ export function timestampOf(timestamp: unknown, name: string = 'timestamp'): num
 /** In whole milliseconds. `name` is the option's. */
 export function toMilliseconds<T>(name: string, value: T): Converted<T, DurationInput, number> {
   const isText = typeof value === 'string' || Object.prototype.toString.call(value) === '[object Temporal.Duration]';
-  return isText ? read(name, String(value), (text) => readDuration(text, 0)) : (value as number);
+  return isText ? readOption(name, String(value), (text) => readDuration(text, 0)) : (value as number);
 }
 
 /** In bytes. `name` is the option's. */
 export function toBytes<T>(name: string, value: T): Converted<T, SizeInput, number> {
-  return typeof value === 'string' ? read(name, value, readSize) : (value as number);
+  return typeof value === 'string' ? readOption(name, value, readSize) : (value as number);
 }
 
 /** Takes the text of a file URL too, as `import.meta.resolve` returns it. */
@@ -74,9 +77,9 @@ export function toPath<T>(name: string, value: T): Converted<T, PathInput, strin
 }
 
 /** Digits alone are refused, because they usually come from a variable whose unit nobody has checked. */
-function read(name: string, text: string, parse: (text: string) => number): number {
+export function readOption(name: string, text: string, parse: (text: string) => number): number {
   try {
-    if (!/[a-z]/i.test(text)) throw invalid('pass a number, or write the unit');
+    if (!/[a-z]|\d-\d/i.test(text)) throw invalid('pass a number, or write the unit');
     return parse(text);
   } catch (error) {
     throw invalid(`option ${name} cannot be ${shown(text)}: ${messageOf(error)}`);

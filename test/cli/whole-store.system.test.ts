@@ -100,6 +100,7 @@ test('an overtaken consumer is marked, and a caught-up one is not', async (t) =>
   for (const place of [folder.dir, server.url]) {
     assert.match(await host.succeed(['offsets', place]), /late +0 +1 +removed \(overtaken\)\ns +prompt +1 +1 +\d/);
     assert.match(await host.succeed(['offsets', place, '--json']), /"overtaken": ?true/);
+    assert.match(await host.succeed(['offsets', place, 's']), /\nconsumer +late\novertaken +its next record[^\n]*\n$/);
   }
   const marks = store.lagGauge.largest().map(({ overtaken }) => overtaken);
   assert.deepEqual(marks, [true, undefined]);

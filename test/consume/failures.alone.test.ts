@@ -36,6 +36,15 @@ for (const kind of ['stream', 'feed'] as const) {
     assert.deepEqual([heard.length, heard[0]], [3, { ...first, error: new Error('refused') }]);
   });
 
+  test(`${kind}: in a JSON view, a record whose key is not UTF-8 becomes a dead letter`, async (t) => {
+    const store = await openStore(t);
+    const [source, told, key] = [await sourceOf(store, kind), [] as unknown[], Buffer.from([200])];
+    await (await store.stream('s')).append('7', { key });
+    await consume(source.json(), 'c', fail, { ...ONCE, failed: (error) => told.push((error as Error).message) });
+    assert.deepEqual(told, ['the key is not UTF-8']);
+    assert.deepEqual((await (await store.stream(`dead.${source.name}.c`)).get(0))?.key, key);
+  });
+
   test(`${kind}: the list has the last error and the next retry, which retryWaiting brings forward`, async (t) => {
     const store = await openStore(t);
     const [source, stream] = [await sourceOf(store, kind), await store.stream('s')];

@@ -6,11 +6,16 @@ import { served } from './server-fixture.ts';
 
 const CONSUMERS = '/v1/streams/s/consumers';
 
-test('deleting an overtaken consumer succeeds once', async (t) => {
+test('an overtaken consumer is returned with a mark, and deleting it succeeds once', async (t) => {
   const client = await served(t);
   const stream = await client.store.stream('s');
   await stream.storeOffset('late', await stream.appendMany(['a', 'b', 'c']));
+  const late = { reference: 'late', offset: 0 };
+  await stream.trim(1);
+  assert.deepEqual((await client.get(`${CONSUMERS}/late`)).json(), late);
   await stream.trim(2);
+  assert.deepEqual((await client.get(`${CONSUMERS}/late`)).json(), { ...late, overtaken: true });
+  assert.deepEqual((await client.get(CONSUMERS)).json(), { consumers: [{ ...late, lag: 1, overtaken: true }] });
   assert.equal((await client.ask('DELETE', `${CONSUMERS}/late`)).status, 204);
   assert.equal((await client.ask('DELETE', `${CONSUMERS}/late`)).status, 404);
 });
@@ -29,7 +34,10 @@ test('a step back below the start is refused, but not the progress of a consumer
     const { status, text } = await client.ask(method, CONSUMERS + path, { json });
     assert.deepEqual([status, /set 4 or more.*--delete/.test(text)], [416, true], text);
   }
-  assert.deepEqual(await stream.offsets(), [{ reference: 'done', offset: 9, lag: 0 }]);
+  assert.deepEqual(await stream.offsets(), [
+    { reference: 'done', offset: 9, lag: 0 },
+    { reference: 'slow', offset: 1, lag: 5, overtaken: true },
+  ]);
   for (const [path, offset] of Object.entries({ '/slow': 2, '/new': 0, '/done': 4 }))
     assert.equal((await client.ask('PUT', CONSUMERS + path, { json: { offset } })).status, 200, path);
 });

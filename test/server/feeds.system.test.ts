@@ -187,11 +187,12 @@ for (const diskless of [false, true]) {
     assert.equal(await batch(stored), 200);
     await client.store.deleteStream('order-1');
     assert.equal((await client.read(`${FEED}/records?consumer=c`))[0]?.['value'], 'c');
-    const consumer = { reference: 'c', offset: 0, lag: 1 };
+    const consumer = { reference: 'c', offset: 0, lag: 1, overtaken: true };
+    assert.deepEqual((await client.get(`${path}/c`)).json(), { reference: 'c', offset: 0, overtaken: true });
     assert.deepEqual((await client.get(path)).json(), { consumers: [consumer] });
     const { consumers } = (await client.get('/v1/consumers')).json<{ consumers: { oldestUnreadAge: number }[] }>();
     const { oldestUnreadAge } = consumers[0]!;
-    assert.deepEqual(consumers, [{ feed: 'orders', ...consumer, overtaken: true, oldestUnreadAge }]);
+    assert.deepEqual(consumers, [{ feed: 'orders', ...consumer, oldestUnreadAge }]);
     const [lag, age, ...others] = (await client.get('/metrics')).text.match(/^.*consumer=.*$/gm)!;
     assert.deepEqual([lag, others], ['millrace_feed_consumer_lag_positions{feed="orders",consumer="c"} 1', []]);
     assert.match(age!, /^millrace_consumer_oldest_unread_age_seconds\{feed="orders",consumer="c"\} [\d.]+$/);

@@ -84,6 +84,18 @@ suite('settings in a body', () => {
     for (const maxAge of [90_000, 3_600_000, 999_999_999]) assert.equal((await put({ maxAge })).status, 200);
   });
 
+  test('are believed with a unit, and so are dates in January 1970', async (t) => {
+    const client = await served(t);
+    const json = { deletionDeadline: '604800ms', keyCompaction: { tombstoneRetention: '0' } };
+    for (const method of ['PUT', 'PATCH']) {
+      const { config } = (await client.ask(method, '/v1/streams/s', { json })).json<{ config: object }>();
+      assert.partialDeepStrictEqual(config, { deletionDeadline: 604_800, keyCompaction: { tombstoneRetention: 0 } });
+    }
+    await (await client.store.stream('s')).append('a', { timestamp: Date.UTC(1970, 0, 21) });
+    const query = 'from=@1970-01-20&since=1970-01-20&until=1970-01-22';
+    assert.equal((await client.read(`/v1/streams/s/records?${query}`)).length, 1);
+  });
+
   test('are taken as the server has returned them, also after an operator has changed them', async (t) => {
     const client = await served(t);
     const ifNew = {

@@ -15,7 +15,7 @@ export interface StreamState {
 
 export interface Moment {
   readonly streams: ReadonlyMap<string, StreamState>;
-  /** By stream; absent where a consumer has none, or is overtaken. */
+  /** By stream; absent where a consumer has none. */
   readonly offsets: ReadonlyMap<string, number | undefined>;
 }
 

@@ -136,8 +136,8 @@ function offsetIn({ values, first }: ModelStream, share: number): number | undef
   return values.length === first ? undefined : first + Math.floor(share * (values.length - 1 - first));
 }
 
-function visibleOffset({ stored, first }: ModelStream): number | undefined {
-  return stored >= Math.max(0, first - 1) ? stored : undefined;
+function storedOffset({ stored }: ModelStream): number | undefined {
+  return stored >= 0 ? stored : undefined;
 }
 
 function userBytesOf({ value, headers }: ModelRecord): number {
@@ -216,7 +216,7 @@ class Run {
           { values: values.slice(first).map(({ value }) => value), first, metadata },
         ]),
       ),
-      offsets: new Map(model.map(([name, stream]) => [name, visibleOffset(stream)])),
+      offsets: new Map(model.map(([name, stream]) => [name, storedOffset(stream)])),
     });
   }
 
@@ -401,7 +401,7 @@ class Run {
       const handle = await store.stream(stream);
       assert.deepEqual(await recordsOf(handle.read()), values.slice(first));
       assert.deepEqual(await recordsOf(handle.read({ reverse: true })), values.slice(first).reverse());
-      assert.equal(await handle.queryOffset(CONSUMER), visibleOffset(model));
+      assert.equal(await handle.queryOffset(CONSUMER), storedOffset(model));
       const info = await handle.info();
       assert.deepEqual(info.metadata, metadata);
       const { firstOffset, nextOffset, durableOffset, records, userBytes } = info;

@@ -275,8 +275,7 @@ class Model {
     const { firstOffset, nextOffset, epoch } = await stream.info();
     assert.deepEqual([firstOffset, nextOffset, epoch], [this.#firstOffset, this.#values.length, this.#epoch]);
     assert.deepEqual(await texts(stream.read()), this.#values.slice(firstOffset));
-    const isOvertaken = (this.#consumer ?? 0) < firstOffset - 1;
-    assert.equal(await stream.queryOffset('c'), isOvertaken ? undefined : this.#consumer);
+    assert.equal(await stream.queryOffset('c'), this.#consumer);
     assert.equal(await stream.publisher('p').lastPublishingId(), this.#published?.id);
   }
 }

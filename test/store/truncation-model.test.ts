@@ -187,10 +187,10 @@ class History {
     this.#moveOffsets((offset) => Math.min(offset, nextOffset - 1));
   }
 
-  /** Consumers beyond a cut go back to the end. Overtaken ones are not listed. */
+  /** Consumers beyond a cut go back to the end. */
   #moveOffsets(move: (offset: number) => number): void {
     const moved = (offset: number | undefined): number | undefined =>
-      offset === undefined || move(offset) < Math.max(0, this.#first - 1) ? undefined : move(offset);
+      offset === undefined || move(offset) < 0 ? undefined : move(offset);
     for (const [reference, offset] of this.#offsets) this.#setOffset(reference, moved(offset));
     for (const [reference, offsets] of this.#possible) this.#possible.set(reference, offsets.map(moved));
   }
@@ -216,7 +216,6 @@ class History {
     // What it is in the middle of may be gone.
     this.#reader = undefined;
     this.#records = this.#records.filter(({ offset }) => offset >= before);
-    this.#moveOffsets((offset) => offset);
   }
 
   async #storeOffset(reference: string, offset: number, durable: boolean): Promise<void> {

@@ -37,6 +37,24 @@ suite('JSON', () => {
     assert.equal(String((await stream.get(1))?.value), '{"item":"oats"}');
   });
 
+  test('a key that is not UTF-8 makes a record invalid, and one with U+FFFD does not', async (t) => {
+    const store = await openStore(t);
+    const [feed, stream] = [await store.feed('all', { prefix: '' }), await store.stream('s')];
+    const keys = ['\uFFFD', Buffer.from([0, 0, 0, 200]), '\uFEFFé'];
+    await stream.appendMany(keys.map((key) => ({ key, value: '1' })));
+    await stream.append(null, { key: Buffer.from([0xed, 0xa0, 0x80]) });
+    const refusal = coded('ERR_MILLRACE_INVALID_ARGUMENT', 'has a key that is not UTF-8');
+    await assert.rejects(stream.json().get(1), refusal);
+    for (const view of [stream.json(), feed.json()]) {
+      await assert.rejects(collect<unknown>(view.read()), refusal);
+      await assert.rejects(collect<unknown>(view.readBatches()), refusal);
+      const invalid: number[] = [];
+      const onInvalid = ({ offset }: { offset: number }) => invalid.push(offset);
+      const valid = await Array.fromAsync(view.read({ onInvalid }), ({ key }) => key);
+      assert.deepEqual({ valid, invalid }, { valid: [keys[0], keys[2]], invalid: [1, 3] });
+    }
+  });
+
   test('what is no JSON is refused, going in and coming out', async (t) => {
     const store = await openStore(t);
     const stream = await store.stream('s');

@@ -31,8 +31,13 @@ export async function overtake(store: Store): Promise<void> {
 /** Asserts what `overtake` has left. */
 export async function checkOvertaken(store: Store): Promise<void> {
   const stream = await store.stream('orders');
-  assert.deepEqual(await stream.offsets(), [{ reference: 'done', offset: 9, lag: 5 }]);
-  assert.deepEqual([await stream.queryOffset('done'), await stream.queryOffset('slow')], [9, undefined]);
+  assert.deepEqual(await stream.offsets(), [
+    { reference: 'done', offset: 9, lag: 5 },
+    { reference: 'late', offset: 8, lag: 5, overtaken: true },
+    { reference: 'slow', offset: 4, lag: 5, overtaken: true },
+  ]);
+  assert.deepEqual(await stream.lags(), await stream.offsets());
+  assert.deepEqual([await stream.queryOffset('done'), await stream.queryOffset('slow')], [9, 4]);
   await assert.rejects(resumed(stream, 'slow', { onTrimmed: 'error' }), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
   assert.deepEqual(await resumed(stream, 'slow', { onTrimmed: 'skip' }), { at: 10, gaps: [[5, 10]] });
   assert.deepEqual(await resumed(stream, 'late'), { at: 10, gaps: [[9, 10]] });

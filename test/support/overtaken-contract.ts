@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
-import { OVERTAKEN_DAYS, REFERENCES_MAX } from '../../src/limits/limits.ts';
+import { REFERENCES_MAX } from '../../src/limits/limits.ts';
 import { DATE_MARKER_PREFIX, isDateMarker } from '../../src/record/tracking-eviction.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { commitRuns, makeStream, reserveKey, sampleBatches, sampleRun } from '../../src/testing/coordinator/samples.ts';
@@ -40,17 +40,15 @@ async function subjectOf(t: TestContext, open: OpenCoordinator): Promise<Subject
 }
 
 export function overtakenContract(name: string, open: OpenCoordinator): void {
-  test(`${name}: an overtaken consumer is kept for a week, a caught-up one for good`, async (t) => {
+  test(`${name}: an overtaken consumer stays, and an eviction marker of an earlier release goes`, async (t) => {
     const { clock, streamId, coordinator, store, kept } = await subjectOf(t, open);
-    await store({ slow: 1, done: 4 });
+    await store({ slow: 1, done: 4, '\u00010': 1 });
     await coordinator().trim(streamId, 5);
-    await store({ active: 5 });
-    clock.advance(OVERTAKEN_DAYS * DAY);
+    assert.deepEqual(await kept(), { slow: 1, done: 4 });
     await store({ active: 6, late: 3 });
-    assert.deepEqual(await kept(), { slow: 1, late: 3, done: 4, active: 6 });
-    clock.advance(DAY);
+    clock.advance(1_000 * DAY);
     await store({ active: 7 });
-    assert.deepEqual(await kept(), { late: 3, done: 4, active: 7 });
+    assert.deepEqual(await kept(), { slow: 1, late: 3, done: 4, active: 7 });
   });
 
   test(`${name}: consumers below the log start make room for new ones, overtaken ones first`, async (t) => {
@@ -110,14 +108,5 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
       (await coordinator.oversizedStreams()).map(({ streamId }) => streamId),
       [ids[1]],
     );
-  });
-
-  test(`${name}: storing a date marker does not age overtaken consumers`, async (t) => {
-    const { clock, streamId, coordinator, store, kept } = await subjectOf(t, open);
-    await coordinator().trim(streamId, 5);
-    await store({ slow: 1 });
-    clock.advance((OVERTAKEN_DAYS + 1) * DAY);
-    await store(markerAt(9));
-    assert.deepEqual(await kept(), { slow: 1 });
   });
 }

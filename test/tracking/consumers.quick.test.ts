@@ -56,7 +56,11 @@ for (const [where, isShared] of [
     };
     const references = isShared ? new SharedReferences(streamId, host) : undefined;
     const durableNextOffset = (_: number, stored: { nextOffset: number }): number => stored.nextOffset;
-    const found = await consumerOffsets({ coordinator, segments, tail: { durableNextOffset } }, streamId, references);
+    const { consumers: found } = await consumerOffsets(
+      { coordinator, segments, tail: { durableNextOffset } },
+      streamId,
+      references,
+    );
     const [quick] = found;
     assert.ok(quick !== undefined && quick.offset >= 4);
     assert.deepEqual(found, [

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { suite, test } from 'node:test';
-import { open, type OpenOptions, type OvertakenMessage, type Store, type Stream } from '../../src/index.ts';
+import { open, type OpenOptions, type OvertakenMessage, type Stream } from '../../src/index.ts';
 import { atEnd } from '../support/at-end.ts';
 import { checkOvertaken, overtake, resumed } from '../support/consumer-gaps.ts';
 import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
@@ -78,6 +78,10 @@ for (const [kind, options] of Object.entries(KINDS)) {
       await assert.rejects(read('slow', 'error'), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
       for (const found of [await read('slow'), await read('done', 'error'), await read('new', 'error')])
         assert.equal(found[0]?.position, 3);
+      assert.deepEqual(await feed.offsets(), [
+        { reference: 'done', offset: 2, lag: 2 },
+        { reference: 'slow', offset: 0, lag: 2, overtaken: true },
+      ]);
     });
 
     for (const [what, change, expected] of [
@@ -104,29 +108,29 @@ for (const [kind, options] of Object.entries(KINDS)) {
       await collect(stream.read({ from: { reference: 'slow' }, onTrimmed: 'skip' }));
       const [message] = await told;
       assert.deepEqual(message, { storeId: message.storeId, stream: 'orders', reference: 'slow', from: 5, to: 10 });
-      assert.equal(await stream.deleteOffset('slow'), false);
+      assert.equal(await stream.deleteOffset('slow'), true);
       assert.deepEqual(await resumed(stream, 'slow'), { at: 10, gaps: [] });
     });
 
-    test('the week of an overtaken consumer runs across processes', async (t) => {
+    test('an overtaken consumer is still told after a year, in a store with an old eviction marker', async (t) => {
       const folder = new StoreFolder(t, SINGLE_THREAD);
-      let store: Store = await folder.open(options);
-      await overtake(store);
-      const start = Date.now();
-      // Mocked once: the runner would restore a second mock to the first.
-      const now = t.mock.method(Date, 'now');
-      for (const [days, gaps] of [
-        [6, [[5, 10]]],
-        [9, []],
-      ] as const) {
-        await store.close();
-        now.mock.mockImplementation(() => start + days * DAY);
-        store = await folder.open(options);
-        const stream = await store.stream('orders');
-        await stream.storeOffset('active', 14, { durable: true });
-        assert.deepEqual(await resumed(stream, 'slow'), { at: 10, gaps });
-        assert.equal(await stream.queryOffset('done'), 9);
-      }
+      const first = await folder.open(options);
+      const stream = await first.stream('orders');
+      await stream.appendMany(numbered(10));
+      const { context, state } = stream.readParts();
+      await context.trackers!.of(state)!.store(`\u0001${Math.floor(Date.now() / DAY)}`, 4, true);
+      await stream.storeOffset('slow', 4);
+      await stream.trim(8);
+      await first.close();
+      const slow = { reference: 'slow', offset: 4, lag: 2, overtaken: true };
+      await using reader = await open({ dir: folder.dir, readOnly: true });
+      assert.deepEqual(await (await reader.stream('orders')).offsets(), [slow]);
+      const later = Date.now() + 365 * DAY;
+      t.mock.method(Date, 'now', () => later);
+      const again = await (await folder.open(options)).stream('orders');
+      await again.storeOffset('active', 9, { durable: true });
+      assert.deepEqual(await again.offsets(), [{ reference: 'active', offset: 9, lag: 0 }, slow]);
+      assert.deepEqual(await resumed(again, 'slow'), { at: 8, gaps: [[5, 8]] });
     });
   });
 }
@@ -148,7 +152,7 @@ test('a truncation to the log start leaves its consumers caught up', async (t) =
   const stream = await store.stream('orders');
   await stream.storeOffset('done', 14);
   await stream.truncate({ after: 9 });
-  assert.deepEqual(await stream.offsets(), [{ reference: 'done', offset: 9, lag: 0 }]);
+  assert.deepEqual((await stream.offsets())[0], { reference: 'done', offset: 9, lag: 0 });
   assert.deepEqual(await resumed(stream, 'slow'), { at: undefined, gaps: [[5, 10]] });
 });
 
@@ -189,5 +193,5 @@ test('the last record and the lag are those of the records that exist', async (t
   await stream.truncate({ after: 2 });
   assert.deepEqual(await seen(), [[1], [1, 0]]);
   await stream.trim(2);
-  assert.deepEqual(await seen(), [[], [0]]);
+  assert.deepEqual(await seen(), [[], [0, 0]]);
 });

@@ -2,12 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import {
-  OVERTAKEN_DAYS,
-  REFERENCES_MAX,
-  TRACKING_FRAME_BYTES_MAX,
-  TRACKING_RUNS_MAX,
-} from '../../src/limits/limits.ts';
+import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX, TRACKING_RUNS_MAX } from '../../src/limits/limits.ts';
 import { decodeTracking, TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { TrackingState } from '../../src/record/tracking-state.ts';
 import { SimulatedTracker } from '../support/simulated-tracker.ts';
@@ -126,21 +121,18 @@ test('one reference too many is refused by name of the limit, and room comes bac
   assert.equal(tracker.offsets().size, REFERENCES_MAX);
 });
 
-test('an overtaken consumer is evicted after a week, which a jump of the clock does not shorten', async () => {
-  const simulation = new SimulatedTracker();
-  const { tracker, clock } = simulation;
-  await tracker.store('slow', 5, true);
-  await tracker.store('done', 9, false);
+test('an overtaken consumer stays and counts, and an eviction marker of an earlier release does neither', async () => {
+  const state = new TrackingState();
+  const stored = Object.entries({ slow: 5, '\u00010': 5 });
+  state.apply(stored.map(([reference, offset]) => ({ type: TRACKING_ENTRY.offset, reference, offset })));
+  const simulation = new SimulatedTracker({}, state);
+  const { tracker } = simulation;
   tracker.trimmed(10);
   await tracker.store('active', 10, true);
-  assert.equal(tracker.stats().references, 2);
-  simulation.advance(OVERTAKEN_DAYS * DAY);
-  clock.jump(clock.now() + 1_000 * DAY);
-  await tracker.store('active', 11, true);
-  assert.equal(survivors(simulation).get('slow'), 5);
-  simulation.advance(DAY);
+  simulation.advance(1_000 * DAY);
   await tracker.store('active', 12, true);
-  assert.deepEqual(Object.fromEntries(survivors(simulation)), { done: 9, active: 12 });
+  assert.deepEqual(Object.fromEntries(tracker.offsets()), { slow: 5, active: 12 });
+  assert.equal(tracker.stats().references, 2);
 });
 
 test('consumers below the log start make room for new ones, overtaken ones first', async () => {

@@ -144,7 +144,7 @@ for (const [log, options] of [
   ['a WAL', {}],
   ['none', { wal: false, diskless: { interval: 1 } }],
 ] as const) {
-  test(`with ${log}, an overtaken consumer is not listed, whenever it was stored`, async (t) => {
+  test(`with ${log}, an overtaken consumer is marked, whenever it was stored`, async (t) => {
     const folder = new StoreFolder(t, SINGLE_THREAD);
     const store = await folder.open(options);
     const stream = await filled(store, 10);
@@ -152,13 +152,14 @@ for (const [log, options] of [
     await stream.trim(5);
     await stream.storeOffset('after it', 3);
     await stream.storeOffset('kept', 5);
-    const kept = [{ reference: 'kept', offset: 5, lag: 4 }];
+    const late = (reference: string) => ({ reference, offset: 3, lag: 5, overtaken: true });
+    const kept = [late('after it'), late('before the trim'), { reference: 'kept', offset: 5, lag: 4 }];
     assert.deepEqual(await stream.offsets(), kept);
-    assert.equal(await stream.queryOffset('after it'), undefined);
+    assert.equal(await stream.queryOffset('after it'), 3);
     await store.close();
     const again = await (await folder.open(options)).stream('a');
-    await again.storeOffset('after the opening', 1);
-    assert.deepEqual(await again.offsets(), kept);
+    await again.storeOffset('a late one', 3);
+    assert.deepEqual(await again.offsets(), [late('a late one'), ...kept]);
   });
 }
 
@@ -225,7 +226,7 @@ test('10,000 references pass through a ring of small slots, and the next opening
   }
 });
 
-test('consumers that a trim has overtaken are not listed, also after a reopening', async (t) => {
+test('consumers that a trim has overtaken stay, also after a reopening', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   let store = await folder.open();
   let stream = await filled(store, 10);
@@ -235,14 +236,14 @@ test('consumers that a trim has overtaken are not listed, also after a reopening
   await stream.trim(5);
   assert.deepEqual(
     (await stream.offsets()).map(({ reference }) => reference),
-    ['there'],
+    ['behind', 'there', 'unwritten'],
   );
   await store.close();
   store = await folder.open();
   stream = await store.stream('a');
   assert.deepEqual(
     (await stream.offsets()).map(({ reference }) => reference),
-    ['there'],
+    ['behind', 'there', 'unwritten'],
   );
 });
 

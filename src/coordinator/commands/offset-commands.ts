@@ -1,13 +1,7 @@
 /** How far consumers have come, in stores whose logs carry no tracking. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { REFERENCES_MAX } from '../../limits/limits.ts';
-import {
-  ageOvertaken,
-  dayOf,
-  isDateMarker,
-  isEvictionMarker,
-  surplusDateMarkers,
-} from '../../record/tracking-eviction.ts';
+import { isMarker, surplusDateMarkers } from '../../record/tracking-eviction.ts';
 import type { StreamRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';
@@ -23,7 +17,7 @@ export function storeOffsets(
   const stream = findStreamRow(state, streamId);
   const end = state.feeds.endOf({ streamId, nextOffset: nextOffset ?? stream.nextOffset });
   const [held, dates] = [new Map<string, number>(), new Map<string, number>()];
-  const groupOf = (reference: string): Map<string, number> => (isDateMarker(reference) ? dates : held);
+  const groupOf = (reference: string): Map<string, number> => (isMarker(reference) ? dates : held);
   for (const [reference, offset] of stream.consumers) groupOf(reference).set(reference, offset);
   const changed = new Set<string>();
   const change = (reference: string, offset: number | undefined): void => {
@@ -42,10 +36,6 @@ export function storeOffsets(
   // Those below the log start make room when the event is applied.
   const count = [...held.values()].filter((offset) => offset >= stream.firstOffset).length;
   if (count > REFERENCES_MAX) throw tooMany(streamId, count);
-  // A stream in which no consumer stores anything keeps its overtaken ones.
-  const isOnlyDates = offsets.size > 0 && [...offsets.keys()].every(isDateMarker);
-  const aged = isOnlyDates ? [] : ageOvertaken(held, stream.firstOffset, dayOf(state.now));
-  for (const [reference, offset] of aged) change(reference, offset);
   const room = REFERENCES_MAX - held.size;
   for (const reference of surplusDateMarkers(dates, stream.firstOffset, room)) change(reference, undefined);
   if (changed.size === 0) return decide(undefined);
@@ -59,7 +49,7 @@ export function storeOffsets(
 /** From the log start on, unless those below it are asked for too. */
 export function trackedOffsets({ consumers, firstOffset }: StreamRow, belowStart: boolean): Map<string, number> {
   return new Map(
-    [...consumers].filter(([reference, offset]) => (belowStart ? !isEvictionMarker(reference) : offset >= firstOffset)),
+    [...consumers].filter(([reference, offset]) => (belowStart ? !isMarker(reference) : offset >= firstOffset)),
   );
 }
 

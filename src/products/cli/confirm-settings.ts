@@ -1,5 +1,6 @@
 /** `millrace configure` removes records with a new limit only if it has `--yes`. */
 import { hash } from 'node:crypto';
+import { exactTime } from '../../units/seconds.ts';
 import { count, counted, duration, size } from '../command/text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { Cleanup, ReadFrom, StreamInfo, StreamRecord } from '../../index.ts';
@@ -81,7 +82,7 @@ async function ageLoss({ maxAge }: Limits, info: StreamInfo, read: ReadRecords):
   if (cutoff <= (info.firstTimestamp ?? 0)) return undefined;
   const oldest = await firstOf(read, 'first');
   if (oldest === undefined) return undefined;
-  let kept = await firstOf(read, { timestamp: cutoff });
+  let kept = await firstOf(read, { timestamp: exactTime(cutoff) });
   const horizon = now + DURATION_UNITS.d;
   if (kept !== undefined && kept.timestamp > horizon) kept = await keptDespiteFuture(read, kept, cutoff, horizon);
   const records = Math.min((kept?.offset ?? Infinity) - oldest.offset, info.records);

@@ -1,4 +1,5 @@
 /** A store that the command opens itself. */
+import { withUnits } from '../../units/seconds.ts';
 import { open } from '../command/engine.ts';
 import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { objectsGiven, openShared } from '../command/open-place.ts';
@@ -64,7 +65,7 @@ export function storeAccessOf(store: Store): StoreAccess {
       return stream && accessOf(store, stream);
     },
     stream: async (name, { retention, keyCompaction, deletionDeadline, cleanup, ...others }) => {
-      const ifNew = { retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions;
+      const ifNew = withUnits({ retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions);
       return accessOf(store, await store.stream(name, { ...others, ifNew }));
     },
     list: (options) => list(store, options),
@@ -95,7 +96,7 @@ function accessOf(store: Store, stream: Stream): StreamAccess {
     info: () => stream.info(),
     offsets: () => stream.lags(),
     trim: (before, options) => stream.trim(before, options),
-    configure: (options) => stream.configure(options),
+    configure: (options) => stream.configure(withUnits(options)),
     appendOrThrow: (records, splits) => stream.appendOrThrow(records, splits),
     appendAt: (records, expectedOffset) => stream.appendSpool(records, expectedOffset),
     changeOffsets: (changes) => changeOffsets(stream, changes),

@@ -2,6 +2,7 @@
 import type { Where } from '../../index.ts';
 import type { FilterOptions } from '../../internal.ts';
 import { readWhere } from '../../text/where-text.ts';
+import { exactTime } from '../../units/seconds.ts';
 import { areSwapped, type End, type Place, readBound, type Time } from '../../units/place.ts';
 import { usageError } from '../command/usage.ts';
 import { checked } from './arguments.ts';
@@ -52,8 +53,8 @@ function checkRange({ from, to, since, until, reverse }: FilterFlags): void {
 
 export function filterOptionsOf({ since, until, key, where }: FilterFlags): FilterOptions & Pick<FilterFlags, 'key'> {
   return {
-    ...(since && { since: Math.min(since.timestamp, until?.timestamp ?? Infinity) }),
-    ...(until && { until: until.timestamp }),
+    ...(since && { since: exactTime(Math.min(since.timestamp, until?.timestamp ?? Infinity)) }),
+    ...(until && { until: exactTime(until.timestamp) }),
     ...(key !== undefined && { key }),
     ...(where && { where: where.at(-1) }),
   };

@@ -44,7 +44,7 @@ export async function replicaOptionsOf(
   const { replica, replicaInterval: interval, replicaRetain: retain, replicaWait: wait } = flags;
   const times = {
     ...(interval !== undefined && { interval }),
-    ...(retain !== undefined && { retain }),
+    ...(retain !== undefined && { retain: `${retain}ms` }),
     ...(wait !== undefined && { wait }),
     ...(flags.replicaClaimTimeout !== undefined && { claimTimeout: flags.replicaClaimTimeout }),
   };

@@ -1,4 +1,5 @@
 /** Calls the handler for the first record of a queue, and notes what came of it. */
+import { isUtf8 } from 'node:buffer';
 import { isError } from '../../base/any-error.ts';
 import { assert } from '../../base/assert.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -60,7 +61,10 @@ export class Attempts {
     try {
       view = consumer.source.view(record);
     } catch (thrown) {
-      const error = new Error('the value is not valid JSON', { cause: (thrown as Error).cause });
+      const error =
+        record.key === null || isUtf8(record.key)
+          ? new Error('the value is not valid JSON', { cause: (thrown as Error).cause })
+          : new Error('the key is not UTF-8');
       this.#report(error, { ...record, value: null }, { attempt: 0, isDeadLetter: true });
       return this.#giveUp(item, record, 0, error);
     }

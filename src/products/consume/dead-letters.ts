@@ -20,7 +20,7 @@ const ERROR_CHARACTERS_MAX = 1_000;
 /** A new stream gets the deletion deadline of the consumed stream, and so does one of the default name without any. */
 export async function openDeadLetters({ source, settings }: Consumer): Promise<Stream> {
   const { deletionDeadline } = source.stream.config;
-  const ifNew = deletionDeadline === undefined ? {} : { deletionDeadline };
+  const ifNew = deletionDeadline === undefined ? {} : { deletionDeadline: `${deletionDeadline}ms` };
   const stream = await source.openDeadLetters(settings.deadLetter, { ifNew });
   if (stream.config.cleanup !== 'delete')
     throw invalid(`option deadLetter must not name a stream with cleanup: 'compact', as ${stream.name} is`);

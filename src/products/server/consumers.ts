@@ -1,6 +1,6 @@
 /** Consumers of a stream or a feed, and publishers, over HTTP: how far each has come. */
 import type { ConsumerOffset, Feed, Stream } from '../../index.ts';
-import { changeOffsets, checkRewind, LAG_SERIES_MAX, ownedOffset, trackingStreamOf } from '../../internal.ts';
+import { changeOffsets, checkRewind, LAG_SERIES_MAX, ownedOffset, rangeOf, trackingStreamOf } from '../../internal.ts';
 import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
 import { objectOf } from './body.ts';
 import { feedOf, streamOf } from './context.ts';
@@ -41,10 +41,15 @@ export async function patchConsumers(exchange: Exchange): Promise<void> {
 
 export async function getConsumer(exchange: Exchange): Promise<void> {
   const reference = exchange.parameter('consumer');
-  const stream = trackingStreamOf(await sourceOf(exchange));
+  const source = await sourceOf(exchange);
+  const stream = trackingStreamOf(source);
   const offset = await stream.queryOffset(reference);
   if (offset === undefined) throw noConsumer(stream.name, reference);
-  if (passes(exchange)) exchange.json({ reference, offset });
+  const overtaken =
+    'wasRemoved' in source
+      ? await exchange.patiently(source.wasRemoved(offset + 1))
+      : offset + 1 < (await rangeOf(source)).firstOffset;
+  if (passes(exchange)) exchange.json({ reference, offset, ...(overtaken && { overtaken }) });
 }
 
 /** `{"offset": n}`: the last record that the consumer is done with. */

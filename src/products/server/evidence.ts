@@ -6,6 +6,7 @@ import { systemClock } from '../../base/clock.ts';
 import { flat } from '../../base/write-text.ts';
 import { xxh64 } from '../../codec/checksum.ts';
 import type { ReadFrom, RecordBatch, Stream } from '../../index.ts';
+import { exactTime } from '../../units/seconds.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 
 /** In place of the fingerprint of a record that was removed before the reader began. */
@@ -62,7 +63,7 @@ export async function isCeiling(
   signal: AbortSignal,
 ): Promise<boolean> {
   if (ceiling === Infinity) return true;
-  const later = await firstRecord(stream, { timestamp: ceiling + 1 }, signal);
+  const later = await firstRecord(stream, { timestamp: exactTime(ceiling + 1) }, signal);
   return later === undefined || later.firstOffset >= offset;
 }
 

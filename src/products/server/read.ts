@@ -7,6 +7,7 @@ import type { FilterOptions, ReadStart } from '../../internal.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { readWhere } from '../../text/where-text.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
+import { exactTime } from '../../units/seconds.ts';
 import { areSwapped, readBound, readEnd, readPlace } from '../../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
@@ -118,7 +119,10 @@ export function filterOf(exchange: Exchange): FilterOptions {
   const since = placeOf(exchange, 'since', readBound);
   const until = placeOf(exchange, 'until', readBound);
   if (areSwapped(since, until)) throw badRequest(400, 'since must not be after until: swap them');
-  const times = { ...(since && { since: since.timestamp }), ...(until && { until: until.timestamp }) };
+  const times = {
+    ...(since && { since: exactTime(since.timestamp) }),
+    ...(until && { until: exactTime(until.timestamp) }),
+  };
   return { ...times, key: exchange.query('key'), where: exchange.queryAll('where').reduce(withCondition, undefined) };
 }
 

@@ -4,49 +4,36 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import { quote } from '../../errors/quote.ts';
 import type { StreamOptions } from '../../index.ts';
 import { KEY_TIMES } from '../../internal.ts';
-import { DURATION_UNITS, isNoLimit, readDuration, readSizeLimit } from '../../units/quantities.ts';
+import { isNoLimit, readSizeLimit } from '../../units/quantities.ts';
 
-type Readers = Readonly<Record<string, (value: string | number) => number>>;
+const GROUPS = { retention: ['maxBytes', 'maxAge'], keyCompaction: KEY_TIMES } as const;
 
-const { s: SECOND, m: MINUTE, d: DAY } = DURATION_UNITS;
-
-const LIMITS: Readers = { deletionDeadline: durationOf };
-const GROUPS: Readonly<Record<'retention' | 'keyCompaction', Readers>> = {
-  retention: { maxBytes: (value) => (typeof value === 'string' ? readSizeLimit(value) : value), maxAge: durationOf },
-  keyCompaction: Object.fromEntries(KEY_TIMES.map((name) => [name, durationOf])),
-};
-
-/** Only the units are checked here: the stream checks the rest. */
+/** Translates the text that only commands take. The stream checks the rest. */
 export function settingsOf(body: Readonly<Record<string, unknown>>): StreamOptions {
   if ('ifNew' in body) throw invalid('stream has no option ifNew here: the limits of a PUT apply only to a new stream');
-  const options = withNumbers(body, LIMITS, '');
-  for (const name of ['retention', 'keyCompaction'] as const) {
+  const options = translated(body, ['deletionDeadline'], '');
+  for (const [name, limits] of Object.entries(GROUPS)) {
     const group = body[name];
-    if (isPlainObject(group)) options[name] = withNumbers(group, GROUPS[name], `${name}.`);
+    if (isPlainObject(group)) options[name] = translated(group, limits, `${name}.`);
   }
   return options;
 }
 
-function withNumbers(fields: object, readers: Readers, prefix: string): Record<string, unknown> {
+function translated(fields: object, limits: readonly string[], prefix: string): Record<string, unknown> {
   const options: Record<string, unknown> = { ...fields };
-  for (const [name, read] of Object.entries(readers)) {
-    const value = options[name];
-    if (typeof value !== 'string' && typeof value !== 'number') continue;
+  for (const name of limits) {
+    const text = options[name];
+    if (typeof text !== 'string') continue;
     try {
-      options[name] = isNoLimit(String(value)) ? null : read(value);
+      if (isNoLimit(text)) options[name] = null;
+      else if (name === 'maxBytes') options[name] = readSizeLimit(text);
+      else if (text === '0') options[name] = 0;
     } catch (error) {
       if (!isMillraceError(error)) throw error;
-      throw invalid(`option ${prefix}${name} cannot be ${quote(String(value))}: ${error.message}`);
+      throw invalid(`option ${prefix}${name} cannot be ${quote(text)}: ${error.message}`);
     }
   }
   return options;
-}
-
-/** A number is milliseconds, as in responses. Whole days in seconds are refused, unless they are whole minutes too. */
-function durationOf(value: string | number): number {
-  if (typeof value === 'string') return readDuration(value, 0);
-  if (value % (DAY / SECOND) !== 0 || value % MINUTE === 0) return value;
-  throw invalid(`write the unit, as in "${value}ms" or "${value}s"`);
 }
 
 /** `target` with a JSON merge patch (RFC 7396) applied. */

@@ -2,6 +2,7 @@
 import { checkComponent, flag, invalid, isDirectoryPath, whole } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import type { ObjectStoreComponent } from '../../object/object-store.ts';
+import { checkLimitUnit } from '../../units/seconds.ts';
 import { type DurationInput, type PathInput, toMilliseconds } from '../../units/values.ts';
 import { toDirectory } from './directory-option.ts';
 
@@ -62,6 +63,7 @@ export function replicaSettings(given: ReplicaOptions): ReplicaSettings {
       'option replica.target must be a directory path or file URL, `s3(...)`, or a custom `{ descriptor, open }`',
       target,
     );
+  checkLimitUnit('replica.retain', given.retain);
   return {
     target,
     interval: whole(

@@ -2,6 +2,7 @@
 import type { ObjectFilter, ObjectState } from '../../coordinator/coordinator.ts';
 import { flag, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames, copyOptions } from '../../errors/option-names.ts';
+import { checkTimeUnit } from '../../units/seconds.ts';
 import { type SizeInput, type TimeInput, toBytes, toTimestamp } from '../../units/values.ts';
 
 /** Which objects `store.objects` lists. */
@@ -21,6 +22,7 @@ const NAMES: ReadonlySet<string> = new Set(['state', 'unclaimed', 'after', ...NU
 export function checkObjectFilter(options: ObjectListOptions): ObjectFilter {
   checkOptionNames(options, NAMES, 'store.objects');
   const { maxBytes, committedBefore, ...others } = copyOptions(options, NAMES);
+  checkTimeUnit('committedBefore', committedBefore);
   const filter = {
     ...others,
     ...(maxBytes !== undefined && { maxBytes: toBytes('maxBytes', maxBytes) }),

@@ -4,7 +4,14 @@ import { lagsIn, type LagUnit } from '../../stream/consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
-import { type ConsumerOffset, consumerOffsets, lagOf, type LogRange } from '../../tracking/consumers.ts';
+import {
+  type ConsumerList,
+  type ConsumerOffset,
+  consumerOffsets,
+  lagOf,
+  type LogRange,
+  markOvertaken,
+} from '../../tracking/consumers.ts';
 import { unlessCoded } from '../../coordinator/expiry-markers.ts';
 
 /** Milliseconds that a list waits for the reads that count records. */
@@ -50,39 +57,37 @@ export class ExternalConsumers {
    */
   async listWithStored(stream: Stream): Promise<ConsumerOffset[]> {
     const counting = this.#list('records', stream).then(async (stored) => {
-      const all = this.#context.consumers.withWaiting(
-        stream.streamId,
-        stored,
-        async () => (await stream.info()).records,
-      );
-      return (await all.catch(unlessCoded)) ?? this.#plainOnly(stream, stored);
+      const all = await this.#context.consumers
+        .withWaiting(stream.streamId, stored.consumers, async () => (await stream.info()).records)
+        .catch(unlessCoded);
+      return all === undefined ? this.#plainOnly(stream, stored) : markOvertaken(all, stored.firstOffset);
     });
     if (await finishesWithin(counting, PATIENCE, this.#context.timers)) return counting;
     return Promise.race([counting, this.#list('offsets', stream).then((stored) => this.#plainOnly(stream, stored))]);
   }
 
   /** Without its waiting records, a consumer of `millrace/consume` could seem to be done. */
-  async #plainOnly({ streamId }: Stream, stored: ConsumerOffset[]): Promise<ConsumerOffset[]> {
+  async #plainOnly({ streamId }: Stream, list: ConsumerList): Promise<ConsumerOffset[]> {
     const { consumers } = this.#context;
+    const stored = markOvertaken(list.consumers, list.firstOffset);
     if (!consumers.sourceIds.has(streamId)) return stored;
     const haveStates = await Promise.all(stored.map(({ reference }) => consumers.has(streamId, reference)));
     return stored.filter((_, index) => haveStates[index] === false);
   }
 
-  async #list(unit: LagUnit, stream: Stream): Promise<ConsumerOffset[]> {
+  async #list(unit: LagUnit, stream: Stream): Promise<ConsumerList> {
     const { streamId } = stream;
     const { context, state } = stream.readParts();
-    const stored = await lagsIn(
-      unit,
-      context,
-      stream,
-      await consumerOffsets(context, streamId, context.trackers?.of(state)),
-    );
-    if (!this.source?.positions(streamId).length) return stored;
-    const { firstOffset, durableOffset: nextOffset } = await rangeOf(stream);
-    const range = { firstOffset, nextOffset };
-    const uncounted = stored.map((consumer) => ({ ...consumer, lag: lagOf(consumer.offset, range) }));
-    const all = await lagsIn(unit, this.#context, stream, this.added(streamId, uncounted, range), firstOffset);
-    return all.sort((left, right) => (left.reference < right.reference ? -1 : 1));
+    let { consumers, firstOffset } = await consumerOffsets(context, streamId, context.trackers?.of(state));
+    if (this.source?.positions(streamId).length) {
+      const now = await rangeOf(stream);
+      firstOffset = now.firstOffset;
+      const range = { firstOffset, nextOffset: now.durableOffset };
+      const stored = consumers.map((consumer) => ({ ...consumer, lag: lagOf(consumer.offset, range) }));
+      consumers = this.added(streamId, stored, range).sort((left, right) =>
+        left.reference < right.reference ? -1 : 1,
+      );
+    }
+    return { consumers: await lagsIn(unit, context, stream, consumers, firstOffset), firstOffset };
   }
 }

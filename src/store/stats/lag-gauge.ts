@@ -20,11 +20,8 @@ const REST_FACTOR = 20;
 const PATIENCE = 2_000;
 const SECOND = 1_000;
 
-/** `overtaken`: its next record has been removed. */
-export type SurveyedConsumer = ConsumerOffset & { readonly overtaken?: true };
-
 /** The name of a stream, or of a feed's index, its consumers, and what finds their oldest unread records. */
-export type StreamLags = readonly [string, readonly SurveyedConsumer[], UnreadTime?];
+export type StreamLags = readonly [string, readonly ConsumerOffset[], UnreadTime?];
 
 export interface LagSource {
   /** Changes whenever a lag may have; `undefined` if that is not known. */
@@ -35,13 +32,13 @@ export interface LagSource {
   atHand(): Iterable<StreamLags>;
 }
 
-interface Lag extends SurveyedConsumer {
+interface Lag extends ConsumerOffset {
   readonly stream: string;
   readonly unreadTime: UnreadTime | undefined;
 }
 
 /** `oldestUnreadAge` is in milliseconds. It is 0 without an unread record, and absent if that was not read. */
-export type NamedLag = SurveyedConsumer & { readonly oldestUnreadAge?: number } & (
+export type NamedLag = ConsumerOffset & { readonly oldestUnreadAge?: number } & (
     | { readonly stream: string }
     | { readonly feed: string }
   );

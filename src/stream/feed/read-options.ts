@@ -1,7 +1,7 @@
 /** How a feed is read, and what a reader gets. */
 import { checkFunction, checkSignal, invalid, optional, shown } from '../../errors/argument-checks.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
-import { FILTER_OPTIONS, type FilterOptions, ReadFilter } from '../../read/read-filter.ts';
+import { checkFilter, FILTER_OPTIONS, type FilterOptions } from '../../read/read-filter.ts';
 import { checkFollow, checkFromSpelling } from '../../read/read-options.ts';
 import type { StreamRecord } from '../../record/record-batch.ts';
 import { toTimestamp } from '../../units/values.ts';
@@ -93,7 +93,7 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
     if (options[name] !== Infinity) optional(name, options[name], 0, Number.MAX_SAFE_INTEGER);
   }
   checkFollow(options);
-  ReadFilter.of(options);
+  checkFilter(options);
   checkSignal(options.signal);
   const { onTrimmed = 'skip' } = options;
   if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");

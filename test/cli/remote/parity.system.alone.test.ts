@@ -162,7 +162,7 @@ test('offsets', async () => {
   assert.equal((JSON.parse(stdout) as { consumers: unknown[] }).consumers.length, ODD_CONSUMERS.length);
   await script(0, ['offsets', 'long']);
   const deleted = await both(['offsets', 'long', ...ODD_CONSUMERS.flatMap((name) => ['--delete', name])]);
-  assert.match(deleted.stdout, /^no consumers, or only overtaken ones.*\n$/);
+  assert.match(deleted.stdout, /^no consumers\n$/);
 });
 
 test('repeated --set and --delete all apply, or none does', async () => {

@@ -180,7 +180,7 @@ test('a stream of tracking alone neither stops retention nor loses its tracking'
   assert.equal(await empty.queryOffset('a'), 0);
 });
 
-test('references that retention overtakes are not listed, and what lay beside them goes', async (t) => {
+test('references that retention overtakes stay, and what lay beside them goes', async (t) => {
   const store = await openInThread(t);
   const stream = await store.stream('a', { ifNew: { retention: { maxBytes: 1_000 } } });
   await fill(store, stream, 1);
@@ -191,7 +191,7 @@ test('references that retention overtakes are not listed, and what lay beside th
   await store.compact();
   assert.deepEqual(
     (await stream.offsets()).map(({ reference }) => reference),
-    ['fast'],
+    ['fast', 'slow'],
   );
   await fill(store, stream, 1);
   await store.compact();

@@ -4,6 +4,7 @@ import { unlessAborted } from '../../../errors/aborted.ts';
 import { isMillraceError } from '../../../errors/millrace-error.ts';
 import type { Stream } from '../../../index.ts';
 import { newestTimestampOf, rangeOf } from '../../../internal.ts';
+import { exactTime } from '../../../units/seconds.ts';
 import { type Api, type BrokerContext, defineApi } from '../api.ts';
 import { CODES } from '../errors.ts';
 import type { TopicLookup } from '../topics/topic.ts';
@@ -124,7 +125,7 @@ interface TimedOffset {
 
 /** The first record, in offset order, with this timestamp or a later one. Timestamps may come in any order. */
 async function firstSince(stream: Stream, timestamp: number, signal: AbortSignal): Promise<TimedOffset | undefined> {
-  for await (const batch of stream.readBatches({ from: { timestamp }, limit: 1, signal })) {
+  for await (const batch of stream.readBatches({ from: { timestamp: exactTime(timestamp) }, limit: 1, signal })) {
     return { offset: batch.offset(0), timestamp: batch.timestamp(0) };
   }
   return undefined;
