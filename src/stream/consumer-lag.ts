@@ -24,7 +24,7 @@ export async function lagsIn(
   context: StreamContext,
   stream: StreamDescription,
   consumers: ConsumerOffset[],
-  logStart: number,
+  logStart: number = 0,
   onFailure?: () => void,
 ): Promise<ConsumerOffset[]> {
   const behind = consumers.find(({ lag }) => lag > 0);

@@ -33,7 +33,7 @@ export interface ConsumerOffset {
 export interface ConsumerError {
   /** Of the record. In a feed, it is its position. */
   readonly offset: number;
-  /** From 1, or 0 for invalid JSON. */
+  /** From 1, or 0 for an invalid record of a JSON view. */
   readonly attempt: number;
   /** Milliseconds since the epoch. */
   readonly time: number;

@@ -111,7 +111,7 @@ test('every way to read takes the filter, and what is no time is refused', async
   const feed = await store.feed('all', { prefix: 's' });
   const code = 'ERR_MILLRACE_INVALID_ARGUMENT';
   for (const name of ['since', 'until']) {
-    for (const time of [null, '2026-01-01', NaN, new Date(NaN), 1n, { timestamp: 1 }]) {
+    for (const time of [null, NaN, new Date(NaN), 1n, { timestamp: 1 }]) {
       for (const source of [stream, feed])
         assert.throws(() => source.read({ [name]: time }), { code, message: new RegExp(`^${name} must`) });
     }

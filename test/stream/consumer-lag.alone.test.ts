@@ -19,10 +19,11 @@ function keyed(count: number, from: number) {
 
 async function checkLags(stream: Stream) {
   const readable = (await collect(stream.read())).map(({ offset }) => offset);
-  assert.equal((await stream.info()).records, readable.length);
+  const { records, firstOffset } = await stream.info();
+  assert.equal(records, readable.length);
   const consumers = await stream.offsets();
   assert.ok(consumers.length > 5);
-  for (const { offset, lag } of consumers) assert.equal(lag, Math.max(0, readable.at(-1)! - offset));
+  for (const { offset, lag } of consumers) assert.equal(lag, Math.max(0, readable.at(-1)! - Math.max(offset, firstOffset - 1)));
   assert.deepEqual(
     await stream.lags(),
     consumers.map((consumer) => ({ ...consumer, lag: readable.filter((offset) => offset > consumer.offset).length })),

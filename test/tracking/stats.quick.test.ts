@@ -9,7 +9,7 @@ const MODES = {
 
 for (const [mode, options] of Object.entries(MODES)) {
   suite(`tracking statistics ${mode}`, () => {
-    test('count each consumer once, from its first offset until it is deleted or trimmed away', async (t) => {
+    test('count each consumer once, from its first offset until it is deleted', async (t) => {
       const folder = new StoreFolder(t);
       let store = await folder.open(options);
       const references = () => store.stats().tracking?.references;
@@ -27,16 +27,16 @@ for (const [mode, options] of Object.entries(MODES)) {
       assert.equal(references(), 2);
       await store.flush();
       await stream.trim(2);
-      assert.equal(references(), 1);
+      assert.equal(references(), 2);
       await store.close();
 
       store = await folder.open(options);
       const reopened = await store.stream('orders');
       await reopened.append('e');
       // Without a WAL, neither opening nor appending lists the consumers.
-      assert.equal(references(), 'wal' in options ? 0 : 1);
+      assert.equal(references(), 'wal' in options ? 0 : 2);
       await reopened.queryOffset('fast');
-      assert.equal(references(), 1);
+      assert.equal(references(), 2);
       await store.deleteStream('orders');
       assert.equal(references(), 0);
     });

@@ -61,11 +61,12 @@ export class Attempts {
     try {
       view = consumer.source.view(record);
     } catch (thrown) {
-      const error =
-        record.key === null || isUtf8(record.key)
-          ? new Error('the value is not valid JSON', { cause: (thrown as Error).cause })
-          : new Error('the key is not UTF-8');
-      this.#report(error, { ...record, value: null }, { attempt: 0, isDeadLetter: true });
+      const hasBadKey = record.key !== null && !isUtf8(record.key);
+      const error = hasBadKey
+        ? new Error('the key is not UTF-8')
+        : new Error('the value is not valid JSON', { cause: (thrown as Error).cause });
+      const readable = { ...record, key: hasBadKey ? null : record.key, value: null };
+      this.#report(error, readable, { attempt: 0, isDeadLetter: true });
       return this.#giveUp(item, record, 0, error);
     }
     if (queue.due === DUE.afterCrash) return this.#failed(item, record, crashError());

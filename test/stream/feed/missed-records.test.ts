@@ -185,7 +185,7 @@ test('a consumer is told of each gap in its range, and a new one of none', async
   for (let round = 0; round < 2; round += 1) {
     events.length = 0;
     assert.deepEqual(await trace(feed, { from: { reference: 'new' } }), [0, 3, 6]);
-    assert.deepEqual(await feed.offsets(), [{ reference: 'c', offset: 0, lag: 6 }]);
+    assert.deepEqual(await feed.offsets(), [{ reference: 'c', offset: 0, lag: 6, overtaken: true }]);
     await collect(feed.read({ from, limit: 1 }));
     await nextTurn();
     assert.deepEqual(events, [{ storeId: store.id, stream: 'feed/all', feed: 'all', reference: 'c', from: 1, to: 3 }]);
