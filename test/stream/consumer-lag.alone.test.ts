@@ -23,7 +23,8 @@ async function checkLags(stream: Stream) {
   assert.equal(records, readable.length);
   const consumers = await stream.offsets();
   assert.ok(consumers.length > 5);
-  for (const { offset, lag } of consumers) assert.equal(lag, Math.max(0, readable.at(-1)! - Math.max(offset, firstOffset - 1)));
+  for (const { offset, lag } of consumers)
+    assert.equal(lag, Math.max(0, readable.at(-1)! - Math.max(offset, firstOffset - 1)));
   assert.deepEqual(
     await stream.lags(),
     consumers.map((consumer) => ({ ...consumer, lag: readable.filter((offset) => offset > consumer.offset).length })),
