@@ -232,7 +232,8 @@ suite('ends, records and counts in a shared store', { skip }, () => {
     assert.deepEqual([await values(held), await texts(held.read())], ['- - - b3', ['b3']]);
     await assert.rejects(collect(held.read({ from: 2 })), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
     const { firstOffset, records } = await held.info();
-    assert.deepEqual([firstOffset, records, await held.queryOffset('c'), await held.lags()], [3, 1, undefined, []]);
+    assert.deepEqual([firstOffset, records, await held.queryOffset('c')], [3, 1, 0]);
+    assert.deepEqual(await held.lags(), [{ reference: 'c', offset: 0, lag: 1, overtaken: true }]);
   });
 
   test('follow key compaction, which the handle has not heard of', async (t) => {

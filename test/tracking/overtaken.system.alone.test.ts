@@ -118,7 +118,7 @@ for (const [kind, options] of Object.entries(KINDS)) {
       const stream = await first.stream('orders');
       await stream.appendMany(numbered(10));
       const { context, state } = stream.readParts();
-      await context.trackers!.of(state)!.store(`\u0001${Math.floor(Date.now() / DAY)}`, 4, true);
+      await context.trackers!.of(state).store(`\u0001${Math.floor(Date.now() / DAY)}`, 4, true);
       await stream.storeOffset('slow', 4);
       await stream.trim(8);
       await first.close();

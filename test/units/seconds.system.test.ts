@@ -22,7 +22,7 @@ test('a bound in seconds is refused, and a Date, text and other numbers are take
   await stream.appendMany(times.map((timestamp, index) => ({ value: `${index}`, timestamp })));
   const readers: ((options: Pick<ReadOptions, 'since' | 'until'>) => Promise<number[]>)[] = [
     ...[stream, stream.json(), feed, feed.json()].map(
-      (source) => async (options: {}) => valuesOf(source.read(options)),
+      (source) => async (options: object) => valuesOf(source.read(options)),
     ),
     async ({ since }) => valuesOf(stream.read({ from: { timestamp: since! } })),
   ];
