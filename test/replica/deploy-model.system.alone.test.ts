@@ -1,15 +1,18 @@
 /** Random series of overlapping, failed and reverted deploys, with idle and busy writers, held against the model. */
 import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../../src/base/random.ts';
 import { Signal } from '../../src/base/signal.ts';
 import { type OpenOptions, type ReplicaOptions, restore, type Store, verifyBackup } from '../../src/index.ts';
+import { filesBelow } from '../golden/fixtures.ts';
 import { until } from '../support/child-processes.ts';
 import { SEED } from '../support/seed.ts';
 import { coded, listing } from '../support/test-store.ts';
 import { play, stepsOf } from './model.ts';
-import { fenced, outage, ROOMY, Scene, ticks } from './scene.ts';
+import { fenced, HOUR, outage, ROOMY, Scene, ticks } from './scene.ts';
 
 class Fleet {
   live!: Store;
@@ -114,6 +117,20 @@ const DEPLOYS: Record<string, (fleet: Fleet) => Promise<void>> = {
     await fleet.work(fleet.live, false);
     fleet.scene.steer = undefined;
     await fleet.live.replicated();
+  },
+  'lose objects from the target': async (fleet) => {
+    const { scene, random } = fleet;
+    await fleet.work();
+    // The number of objects depends on timing, and must not change the later deploys.
+    const chance = new SeededRandom(random.below(1_000));
+    for (const key of filesBelow(scene.target))
+      if (/\.(seg|piece)$/.test(key) && chance.below(2) === 0) rmSync(join(scene.target, key));
+    if (random.below(2) === 0) await fleet.work();
+    // The wall clock stays, because the notes of standbys have the real times of their files.
+    scene.skew += HOUR;
+    scene.jump -= HOUR;
+    await (random.below(2) === 0 ? fleet.work() : fleet.live.replicated());
+    assert.equal(await stepsOf(await scene.restored()), fleet.steps);
   },
   'fail after a stop, and restart the old disk': async (fleet) => {
     await fleet.live.close();

@@ -51,7 +51,7 @@ suite('a replica, by itself,', () => {
       scene.requests.length = 0;
       scene.skew += 10 * HOUR;
       await ticks(scene, store);
-      assert.deepEqual([scene.requests, scene.failures], [[], []]);
+      assert.deepEqual([scene.requests.filter((request) => !request.startsWith('list')), scene.failures], [[], []]);
     });
   }
 

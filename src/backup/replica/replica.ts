@@ -13,6 +13,7 @@ import { isLostUpload } from '../../object/object-errors.ts';
 import { S3_MODULE } from '../../object/own-modules.ts';
 import { retryIf } from '../../object/retry.ts';
 import { Lineage } from '../lineage.ts';
+import { nameOf } from '../target/catalogue.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
 import { openFailure } from '../../store/directory/birth.ts';
 import type { ReplicaStats } from '../../store/stats/stats.ts';
@@ -172,7 +173,8 @@ export class Replica {
 
   /** Waits through outages, and rejects on any other failure. */
   async replicated(signal: AbortSignal | undefined): Promise<void> {
-    if (this.#point !== undefined && this.#progress.isCurrent && this.#task.turns.isIdle) return;
+    const isSent = this.#point !== undefined && this.#progress.isCurrent && this.#task.turns.isIdle;
+    if (isSent && (this.#ending.signal.aborted || this.#shipper?.isRecheckDue !== true)) return;
     if (this.#ending.signal.aborted) throw closed();
     const release = this.#background.timers.hold();
     let waiter: Waiter | undefined;
@@ -242,6 +244,7 @@ export class Replica {
     this.#cancelRetry = undefined;
     this.#isQuiet = false;
     const send = async (): Promise<boolean> => {
+      if (occasion !== 'last' || this.#progress.hasUnsentEdits) await this.#recheck();
       const isDue = await this.#isDue(occasion, waiters.length > 0);
       if (isDue) await retryIf(isRace, RACES_MAX, () => this.#ship());
       return isDue;
@@ -257,6 +260,19 @@ export class Replica {
     // The runner leaves out the ticks that a long upload covers.
     if (hasSent && clock.monotonic() - begunAt >= this.#settings.interval) this.#task.wake();
     for (const { resolve } of waiters) resolve();
+  }
+
+  /** If the target has lost objects, the store counts as unsent until a point has replaced them. */
+  async #recheck(): Promise<void> {
+    if (this.#shipper?.isRecheckDue !== true || this.gate.refusal !== undefined) return;
+    const lost = await this.#shipper.recheck();
+    if (lost.length === 0) return;
+    this.#progress.forget();
+    warn(
+      'MILLRACE_REPLICA_LOST_OBJECTS',
+      `${nameOf(this.#target.descriptor)} has lost ${lost.length} of the replica's objects, such as ${lost[0]}. The ` +
+        'next point is whole again, but earlier ones may not restore: look for a lifecycle rule or a cleaning job',
+    );
   }
 
   /** Whether to send a point. Only edits are a reason to replace another writer, or to leave a standby behind. */
@@ -278,6 +294,9 @@ export class Replica {
       return standby.shouldClaim(progress.point, wants, () => progress.forget());
     }
     if (this.#point === undefined) return true;
+    // After a failed point, only a complete one tells what the target holds, and lets the checks for losses go on.
+    const isUncertain = occasion === 'any' && this.#shipper?.isUsable === false && this.gate.refusal === undefined;
+    if (isUncertain && progress.isCurrent) return !this.#tenure.seesStandby(await this.#tenure.check(this.#target));
     if (progress.isCurrent && (isAwaited || occasion !== 'any' || (await this.#shipper?.isStale()) !== true))
       return false;
     if (isAwaited) return true;

@@ -39,6 +39,8 @@ import type { Filling } from './unflushed.ts';
 const PIECES_AT_ONCE = 2;
 /** A local segment up to this size is copied in this thread, so that a quiet store starts no worker for its replica. */
 const COPIED_HERE_BYTES_MAX: number = 256 * KIB;
+/** The target is checked for lost objects this often, or once in `retain` if that is shorter. */
+const RECHECK_INTERVAL_MAX = 3_600_000;
 
 export interface Shipping {
   readonly source: ReplicaSource;
@@ -64,6 +66,8 @@ export class Shipper {
   /** Other keys that the listing showed, until a point releases them. */
   #listed = new Set<string>();
   #sweptAt = 0;
+  /** When the last listing of the target began, in monotonic time. */
+  #listedAt: number;
   /** The sizes of the segments that the listing showed and that may be newer than the latest point, by key. */
   readonly #unvouched = new Map<string, number>();
   #manifest: SentManifest | undefined;
@@ -77,6 +81,7 @@ export class Shipper {
     this.#pruner = new Pruner(shipping.place, survey, shipping.retain);
     this.#number = (numbers.at(-1) ?? 0) + 1;
     this.#latest = latest;
+    this.#listedAt = shipping.source.environment.clock.monotonic();
   }
 
   static async open(shipping: Shipping, survey: Survey, failed: Shipper | undefined): Promise<Shipper> {
@@ -87,15 +92,12 @@ export class Shipper {
 
   /** Writes a point of the store as it is now. */
   async ship(): Promise<readonly [Standing, PointHead, history: string | undefined]> {
-    const { source, place } = this.#shipping;
+    const { source } = this.#shipping;
     // First, so that an outage costs no copy and keeps no segment from being deleted.
     await this.#checkTarget();
     this.isUsable = false;
     // They change only as the store opens.
-    if (this.#needed.size === 0) {
-      await noteOptions(place.objects, optionsFile(source.environment.fileSystem, source.paths));
-      place.onAnswer?.();
-    }
+    if (this.#needed.size === 0) await this.#noteOptions();
     const { pinned } = source.collector;
     try {
       const instant = await takeInstant(source, this.#fillings, ({ segments }) => {
@@ -109,6 +111,37 @@ export class Shipper {
     } finally {
       pinned.clear();
     }
+  }
+
+  /** Whether the last listing is too old to rely on. */
+  get isRecheckDue(): boolean {
+    const { source, retain } = this.#shipping;
+    const age = source.environment.clock.monotonic() - this.#listedAt;
+    return this.isUsable && age >= Math.min(retain, RECHECK_INTERVAL_MAX);
+  }
+
+  /**
+   * Lists the target again, and returns the keys that the last point needs and the target has lost. After a loss this
+   * shipper is unusable, and the next one sends what is missing.
+   */
+  async recheck(): Promise<string[]> {
+    const { source, place, tenure } = this.#shipping;
+    const begunAt = source.environment.clock.monotonic();
+    if (this.#latest === undefined || this.#needed.size === 0) {
+      // It has sent no point yet, and its first one would rely on the old listing.
+      this.isUsable = false;
+      return [];
+    }
+    // First, because a writer that has replaced this one prunes objects that are not lost.
+    await tenure.check(place);
+    await this.#noteOptions();
+    const [lost, point] = [new Set(this.#needed), backupKey(this.#latest.number)];
+    if ((await place.objects.size(point)) === undefined) lost.add(point);
+    for (const prefix of [PIECE_PREFIX, SEGMENT_PREFIX])
+      for await (const { key } of place.objects.list(prefix)) lost.delete(key);
+    this.#listedAt = begunAt;
+    this.isUsable = lost.size === 0;
+    return [...lost];
   }
 
   /** Does nothing unless its last point was confirmed. A failure leaves the shipper usable. */
@@ -156,6 +189,12 @@ export class Shipper {
       this.#listed.add(key);
       if (modifiedAt >= vouchedUntil) this.#unvouched.set(key, bytes);
     }
+  }
+
+  async #noteOptions(): Promise<void> {
+    const { source, place } = this.#shipping;
+    await noteOptions(place.objects, optionsFile(source.environment.fileSystem, source.paths));
+    place.onAnswer?.();
   }
 
   #isSweepDue(now: number): boolean {

@@ -81,6 +81,14 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     caughtBy: test(DEPLOYS, 'yields to another whose first point'),
   },
   {
+    name: 'a replica confirms points although its target has lost their objects',
+    file: 'src/backup/replica/shipper.ts',
+    source: `this.isUsable = lost.size === 0;`,
+    replacement: ``,
+    breaks: 'a point that is confirmed after a check of the target can be restored',
+    caughtBy: test('replica/lost-objects', 'sends lost segments again'),
+  },
+  {
     name: 'a disk with unsent records is overwritten',
     file: 'src/backup/sent-mark.ts',
     source: ` && mark.blocks === blocks`,
