@@ -165,7 +165,14 @@ async function openFor(
 ): Promise<Store | undefined> {
   const { readOnly, objects, json } = options;
   const replica = await replicaOptionsOf(dir, options, signal);
-  if (dir === undefined) return openSharedFor(readOnly === true ? 'read' : 'create', options, tuningOf(options));
+  const isStop = (error: unknown): boolean => signal.aborted && isMillraceError(error, 'ERR_MILLRACE_ABORTED');
+  if (dir === undefined) {
+    const mode = readOnly === true ? 'read' : 'create';
+    return openSharedFor(mode, options, { ...tuningOf(options), signal }).catch((error: unknown) => {
+      if (isStop(error)) return undefined;
+      throw error;
+    });
+  }
   const where = { dir, ...(await objectsGiven(objects)) };
   if (readOnly === true) return open({ ...where, readOnly });
   const made = (): void => {
@@ -175,7 +182,7 @@ async function openFor(
     const writable = { ...where, ...tuningOf(options), requireOwner: options.requireOwner === true };
     return await (replica ? openReplicated({ ...writable, replica }, made, json === true) : openOrMake(writable, made));
   } catch (error) {
-    if (signal.aborted && isMillraceError(error, 'ERR_MILLRACE_ABORTED')) return undefined;
+    if (isStop(error)) return undefined;
     if (!isMillraceError(error, 'ERR_MILLRACE_LOCKED') || error.details.reason === 'replica') throw error;
     const message = `${error.message}; "millrace serve ${dir} --read-only" serves its records meanwhile`;
     throw new MillraceError(error.code, message, { details: error.details, cause: error });

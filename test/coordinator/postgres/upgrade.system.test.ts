@@ -247,6 +247,48 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
     await useAll(await site.open(INLINE, { ...user, migrate: false }));
   });
 
+  test('a role that may read only some tables gets none of the new ones, and one that reads all gets all', async (t) => {
+    const site = new Site(t);
+    const { schema } = site;
+    await site.fill(3);
+    const [some, all] = [`some_${schema}`, `all_${schema}`];
+    await server.script(`CREATE ROLE ${some}; GRANT SELECT ON ${schema}.objects, ${schema}.streams TO ${some};
+      CREATE ROLE ${all}; GRANT SELECT ON ALL TABLES IN SCHEMA ${schema} TO ${all};
+      GRANT SELECT ON ${schema}.clock TO PUBLIC`);
+    await site.open();
+    const readable = async (role: string): Promise<string[]> => {
+      const text = `SELECT relname AS name FROM pg_class WHERE relnamespace = $1::regnamespace AND relkind = 'r'
+        AND has_table_privilege($2::name, oid, 'SELECT') ORDER BY relname`;
+      return (await server.query<{ name: string }>(text, [schema, role])).map(({ name }) => name);
+    };
+    assert.deepEqual(await readable(some), ['clock', 'objects', 'streams']);
+    assert.deepEqual(await readable(all), await readable(server.options.user));
+  });
+
+  test("a signal ends the wait for a dump's lock or for another upgrade, and leaves nothing waiting", async (t) => {
+    const site = new Site(t);
+    const [contents, holder] = [await site.fill(3), await server.connect()];
+    atEnd(t, () => holder.end());
+    for (const lock of [
+      `LOCK TABLE ${site.schema}.schema_versions IN ACCESS SHARE MODE`,
+      `SELECT pg_advisory_xact_lock(hashtextextended('millrace schema ${site.schema}', 0))`,
+    ]) {
+      await holder.query(`BEGIN; ${lock}`);
+      const stopping = new AbortController();
+      const opening = site.open({ signal: stopping.signal }, { maxConnections: 1 });
+      await waiting(1);
+      stopping.abort();
+      await assert.rejects(opening, { code: 'ERR_MILLRACE_ABORTED' });
+      await waiting(0);
+      await holder.query('COMMIT');
+      assert.equal(await site.version(), 3);
+    }
+    const late = new AbortController();
+    const store = await site.open({ signal: late.signal });
+    late.abort();
+    assert.deepEqual(await contentsOf(store), contents);
+  });
+
   test('a publication of all tables gets no row that its subscribers have no table for', async (t) => {
     const site = new Site(t);
     await site.fill(3);
