@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { ROUTES } from '../../src/products/server/routes.ts';
+import { overriding, sharedStores } from '../support/shared-stores.ts';
+import { StoreFolder } from '../support/test-store.ts';
 import { type Ask, served, type ServedStore } from './server-fixture.ts';
 
 const STREAM = '/v1/streams/s';
@@ -87,6 +89,52 @@ test('of concurrent requests with If-None-Match: *, exactly one creates the targ
     const asked = Array.from({ length: 8 }, () => client.ask(method, path, { ...ask, headers: MATCH_NONE }));
     const statuses = (await Promise.all(asked)).map(({ status }) => (status < 300 ? 'done' : status));
     assert.deepEqual(statuses.sort(), [412, 412, 412, 412, 412, 412, 412, 'done'], path);
+  }
+});
+
+/** Two servers of one store. Neither creates a stream before the other has found it missing too. */
+async function racingServers(t: TestContext): Promise<ServedStore[]> {
+  const { options } = await sharedStores();
+  const meetings = new Map<string, PromiseWithResolvers<void>>();
+  const coordinator = overriding(options.coordinator!, (inner) => ({
+    close: () => Promise.resolve(),
+    async createStream(name, config) {
+      meetings.get(name)?.resolve();
+      await meetings.getOrInsertComputed(name, () => Promise.withResolvers()).promise;
+      return inner.createStream(name, config);
+    },
+  }));
+  const objects = new StoreFolder(t).dir;
+  const start = (): Promise<ServedStore> => served(t, {}, { ...options, objects, coordinator });
+  return [await start(), await start()];
+}
+
+test('of two servers of a shared store, only one creates a stream, and the loser changes nothing', async (t) => {
+  const servers = await racingServers(t);
+  const race = async (method: string, path: string, ask: (owner: number) => Ask): Promise<number[]> =>
+    (await Promise.all(servers.map((server, owner) => server.ask(method, path, ask(owner))))).map((a) => a.status);
+  const puts = await race('PUT', STREAM, (owner) => ({ json: { metadata: { owner } }, headers: MATCH_NONE }));
+  assert.deepEqual(puts.toSorted(), [201, 412]);
+  for (const { store } of servers)
+    assert.deepEqual((await store.stream('s')).config.metadata, { owner: puts.indexOf(201) });
+  assert.deepEqual((await race('PUT', '/v1/streams/plain', () => ({}))).sort(), [200, 201]);
+  const path = '/v1/streams/posted/records';
+  const posts = await race('POST', `${path}?create=true`, () => ({ lines: [{ value: 'a' }], headers: MATCH_NONE }));
+  assert.deepEqual(posts.toSorted(), [200, 412]);
+  assert.equal((await servers[posts.indexOf(200)]!.read(path)).length, 1);
+});
+
+test('a shared store refuses If-None-Match: * for a consumer or a feed, and takes the other requests', async (t) => {
+  const client = await served(t, {}, (await sharedStores()).options);
+  await (await client.store.stream('s')).append('a');
+  for (const [path, json, created] of [
+    [`${STREAM}/consumers/c`, { offset: 0 }, 200],
+    ['/v1/feeds/f', { prefix: '' }, 201],
+  ] as const) {
+    const put = async (headers = {}): Promise<number> => (await client.ask('PUT', path, { json, headers })).status;
+    assert.deepEqual([await put(MATCH_NONE), (await client.get(path)).status], [400, 404]);
+    assert.deepEqual([await put(), await put(MATCH_ANY), await put(MATCH_NONE)], [created, 200, 400]);
+    assert.equal((await client.get(path, MATCH_NONE)).status, 304);
   }
 });
 

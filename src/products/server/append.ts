@@ -18,7 +18,7 @@ import { appendChunks, appendWhole, type BodyLineOptions } from './body-lines.ts
 import { atomicBytesMax, checkIsJson, mediaTypeOf, withBody } from './body.ts';
 import { findNamed, streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
-import { conditionally, passes } from './preconditions.ts';
+import { isConditional, passes, putConditionally } from './preconditions.ts';
 import { badRequest, PROBLEM_MEDIA_TYPE, problemOf } from './problem.ts';
 import type { PublisherTurn } from './publisher-order.ts';
 import { placeOf } from './query-time.ts';
@@ -113,12 +113,10 @@ async function targetOf(exchange: Exchange): Promise<Stream> {
     return stream;
   }
   const { expectedOffset = 0 } = conditionOf(exchange);
-  const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
-  return conditionally(exchange, exists, async () => {
-    // A new stream could only lose, and would be left behind.
-    if (expectedOffset > 0 && !(await exists())) throw offsetConflict(name, expectedOffset, 0);
-    return store.stream(name);
-  });
+  // A new stream could only lose, and would be left behind. `If-Match` creates none, and its refusal comes first.
+  const wouldLose = expectedOffset > 0 && exchange.request.headers['if-match'] === undefined;
+  if (wouldLose && (await findNamed(store, name)) === undefined) throw offsetConflict(name, expectedOffset, 0);
+  return isConditional(exchange) ? (await putConditionally(exchange)).stream : store.stream(name);
 }
 
 function conditionOf(exchange: Exchange): AppendCondition {

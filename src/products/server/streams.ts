@@ -6,10 +6,10 @@ import { metadataText, namingWayOut, streamPages } from '../../internal.ts';
 import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { mediaTypeOf, MERGE_PATCH, objectOf } from './body.ts';
-import { findNamed, streamOf } from './context.ts';
+import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedHistory, tokenOf } from './history.ts';
-import { conditionally, routePasses } from './preconditions.ts';
+import { putConditionally, routePasses } from './preconditions.ts';
 import { HttpError } from './problem.ts';
 import { patched, settingsOf } from './stream-settings.ts';
 
@@ -81,7 +81,6 @@ export async function getStream(exchange: Exchange): Promise<void> {
 /** As `store.stream`, with every setting that can remove records under `ifNew`. */
 export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
-  const name = exchange.parameter('stream');
   const body = await objectOf(exchange);
   const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(body);
   const ifNew = { retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions;
@@ -91,11 +90,8 @@ export async function putStream(exchange: Exchange): Promise<void> {
       "the store is served read-only: send settings to its writer's server",
     );
   }
-  const exists = async (): Promise<boolean> => (await findNamed(store, name)) !== undefined;
-  await conditionally(exchange, exists, async () => {
-    const status = (await exists()) ? 200 : 201;
-    answerConfig(exchange, await store.stream(name, { ...others, ifNew }), status);
-  });
+  const { stream, isNew } = await putConditionally(exchange, { ...others, ifNew });
+  answerConfig(exchange, stream, isNew ? 201 : 200);
 }
 
 /** As a merge patch, `metadata` changes only the fields that it names. */
