@@ -12,8 +12,11 @@ import { FOREGROUND_THREAD } from '../base/thread-priority.ts';
 const PRELOAD = /^(-r|--require|--import|--loader|--experimental[-_]loader)(=|$)/;
 /** Under Yarn Plug'n'Play no package can be loaded without these, millrace included. */
 const PACKAGE_RESOLVER = /[\\/]\.pnp\.(c?js|loader\.mjs)$/;
-/** These say how to start the main program, and could keep a thread's file from loading, or make it wait. */
-const OF_MAIN_PROGRAM = /^--(input[-_]type|entry[-_]url|inspect|watch)/;
+/**
+ * These are meant for the main program. They could keep a thread's file from loading, make the thread wait, or let it
+ * overwrite the program's profile.
+ */
+const OF_MAIN_PROGRAM = /^--(input[-_]type|entry[-_]url|inspect|watch|(cpu|heap)[-_]prof[-_]name)/;
 const UNKNOWN_FLAG = '--millrace-probe';
 /** The working directory when millrace was imported, from which Node has resolved the preloads. */
 const START: string | undefined = attempt(() => process.cwd());

@@ -62,6 +62,22 @@ test('an option for the main program in NODE_OPTIONS keeps no thread from loadin
   assert.equal(output, 'done\n');
 });
 
+test('threads do not get the names of the profiles, which they would overwrite', (t) => {
+  const names = ['--cpu-prof-name', 'app.cpuprofile', '--heap_prof_name=app.heapprofile'];
+  const flags = ['--cpu-prof', '--heap-prof', ...names];
+  for (const [given, NODE_OPTIONS] of [
+    [flags, ''],
+    [[], flags.join(' ')],
+  ] as const) {
+    const run = project(t, { 'app.mjs': `await (await import(${LIBRARY})).open('data'); process.exit(0);` });
+    run([process.execPath, ...given, 'app.mjs'], { NODE_OPTIONS });
+    for (const kind of ['cpu', 'heap']) {
+      const list = `fs.globSync('*.${kind}profile').sort().join(' ')`;
+      assert.match(run([process.execPath, '--print', list]), /^(CPU|Heap)\.\d+\..* app\.\w+\n$/);
+    }
+  }
+});
+
 test("a load test under --watch takes none of Node's messages for those of its threads", (t) => {
   const run = project(t, {
     'load.mjs': `
