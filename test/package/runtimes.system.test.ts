@@ -4,6 +4,7 @@ import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suite, test } from 'node:test';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { open } from '../../src/index.ts';
 import { CLI, LIBRARY } from './project.ts';
@@ -44,6 +45,21 @@ for (const { name, command, missing } of RUNTIMES) {
       const { parent, dir } = new StoreFolder(t);
       assert.match(run(parent, [CLI, 'serve', dir, '--port', '0', '--kafka', '0']).stderr, /run it on Node/);
       assert.equal(existsSync(dir), false);
+    });
+
+    test('compressed input that is cut off is refused, and all zstd where the runtime would miss that', (t) => {
+      const { parent, dir } = new StoreFolder(t);
+      const ingest = (bytes: Buffer): SpawnSyncReturns<string> => {
+        writeFileSync(join(parent, 'input'), bytes);
+        return run(parent, [CLI, 'ingest', dir, 's', 'input']);
+      };
+      const [gzip, zstd] = [gzipSync('a\n'), zstdCompressSync('b\n')];
+      const refusal = name === 'Node' ? /zstd input is truncated/ : /UNSUPPORTED: .*zstd input is complete/;
+      for (const cut of [zstd.subarray(0, -1), Buffer.concat([zstd, zstd.subarray(0, 2)])]) {
+        assert.match(ingest(cut).stderr, refusal);
+      }
+      const statuses = [zstd, gzip, gzip.subarray(0, -1)].map((bytes) => ingest(bytes).status);
+      assert.deepEqual(statuses, [name === 'Node' ? 0 : 1, 0, 1]);
     });
 
     test('acknowledged records survive a kill', (t) => {

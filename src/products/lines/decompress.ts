@@ -1,5 +1,6 @@
 /** Decompresses gzip and zstd as they arrive, no further ahead than their reader. */
-import type { Gunzip, ZstdDecompress } from 'node:zlib';
+import type * as Zlib from 'node:zlib';
+import { attempt } from '../../base/any-error.ts';
 import { Signal } from '../../base/signal.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -14,6 +15,8 @@ const OUTPUT_BYTES: number = 64 * KIB;
 const SHARED_WINDOW_LOG = 23;
 /** A frame of data, or a skippable one, with which the files of pzstd begin (RFC 8878). */
 const ZSTD_START = /^(28b52ffd|5.2a4d18)/;
+
+let reportsZstdCuts: boolean | undefined;
 
 export function compressionOf(head: Buffer): Compression | undefined {
   const hex = head.toString('hex');
@@ -40,6 +43,7 @@ export async function* decompressed(
           { details: { compression } },
         );
   const zlib = await import('node:zlib');
+  if (compression === 'zstd') checkZstd(zlib);
   const params = isShared ? { [zlib.constants.ZSTD_d_windowLogMax]: SHARED_WINDOW_LOG } : {};
   // Otherwise Node takes the first bytes of a frame that was cut off for the end.
   const strict = { chunkSize: OUTPUT_BYTES, params, rejectGarbageAfterEnd: true };
@@ -68,9 +72,25 @@ export async function* decompressed(
   }
 }
 
+/** Some runtimes take zstd that is cut off for a whole input: Deno inside a frame, and Bun at the start of the next. */
+function checkZstd({ zstdCompressSync, zstdDecompressSync }: typeof Zlib): void {
+  if (reportsZstdCuts === undefined) {
+    const frame = zstdCompressSync('a');
+    const cuts = [frame.subarray(0, -1), Buffer.concat([frame, frame.subarray(0, 1)])];
+    const strict = { params: {}, rejectGarbageAfterEnd: true };
+    reportsZstdCuts = cuts.every((cut) => attempt(() => zstdDecompressSync(cut, strict)) === undefined);
+  }
+  if (reportsZstdCuts) return;
+  throw new MillraceError(
+    'ERR_MILLRACE_UNSUPPORTED',
+    'this runtime cannot tell whether zstd input is complete: decompress it first, use gzip, or run millrace on Node',
+    { details: { compression: 'zstd' } },
+  );
+}
+
 /** What zlib gives until `step` is done. Iterating over the stream would drop what it holds when an error comes. */
 async function* outputOf(
-  stream: Gunzip | ZstdDecompress,
+  stream: Zlib.Gunzip | Zlib.ZstdDecompress,
   changed: Signal,
   corrupt: (reason: string) => Error,
   step: (done: () => void) => void,
