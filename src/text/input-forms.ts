@@ -46,6 +46,9 @@ interface Wrapped {
   readonly length: number;
 }
 
+/** Precedes each value of a JSON text sequence (RFC 7464), as `jq --seq` writes it. */
+export const RECORD_SEPARATOR = 0x1e;
+
 const HEAD_BYTES = 300;
 /** An array with more elements is no row. */
 const ROW_LENGTH_MAX = 100;
@@ -96,6 +99,13 @@ export function gluedAdvice(line: Buffer, names: OptionNames): string | undefine
   const wrapped = wrappedIn(value);
   const option = wrapped?.isPlain === true ? pathOption(wrapped, names) : names.json;
   return `there are several JSON values on a line: use ${option}; ${names.raw} stores each line as it is`;
+}
+
+/** The option that reads an input whose first line begins a JSON text sequence; `undefined` for any other line. */
+export function sequenceAdvice(line: Buffer, names: OptionNames): string | undefined {
+  if (line[0] !== RECORD_SEPARATOR || afterSpace(line, 1) === line.length) return undefined;
+  const isValue = jsonProblemOf(line.subarray(1))?.isUnfinished ?? true;
+  return isValue ? `the input is a JSON text sequence (RFC 7464): use ${names.json}` : undefined;
 }
 
 /** For JSON of which only the beginning is known. */

@@ -1,7 +1,10 @@
 /**
  * Turns JSON that arrives in chunks into JSON lines: the values of a sequence, the elements of an array, or those of
- * the array at a path. It keeps one element at most, and changes nothing but the white space outside strings. The
- * kernel takes the values that lie within a chunk, and leaves all errors to this code.
+ * the array at a path. Without a path, the beginning decides: an input that begins with an array holds only arrays of
+ * records, as concatenated files do, and any other is a sequence, whose arrays stay whole.
+ *
+ * It keeps one element at most, and changes nothing but the white space outside strings. The kernel takes the values
+ * that lie within a chunk, and leaves all errors to this code.
  */
 import { isUtf8 } from 'node:buffer';
 import { type TextMemory, textMemory } from '../codec/text-memory.ts';
@@ -9,7 +12,7 @@ import type { ErrorCode } from '../errors/codes.ts';
 import { type ErrorDetails, MillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { JSON_DEPTH_MAX, KIB } from '../limits/limits.ts';
-import { type OptionNames, PARAMETER_NAMES } from './input-forms.ts';
+import { type OptionNames, PARAMETER_NAMES, RECORD_SEPARATOR } from './input-forms.ts';
 import { BACKSLASH, OPEN_BRACE, OPEN_BRACKET, QUOTE, TO_CLOSING } from './json-scanner.ts';
 
 const [TAB, NEWLINE, CARRIAGE_RETURN, SPACE, COMMA, COLON] = [0x09, 0x0a, 0x0d, 0x20, 0x2c, 0x3a];
@@ -48,6 +51,7 @@ export class JsonSplitter {
   #listDepth = -1;
   #elementDepth = -1;
   #hasFoundList = false;
+  #hasSeparators = false;
   #isName = false;
   #name = '';
   /** Of a number or a literal so far, with at most two digits in a row, which is enough to check it. */
@@ -112,8 +116,9 @@ export class JsonSplitter {
   }
 
   *end(): Generator<Buffer, void> {
-    // In an array, a number may have lost its last digits.
-    if (this.#state === SCALAR && this.#closers.length === 0) yield* this.push(Buffer.of(SPACE));
+    // In an array, or in a sequence of RFC 7464, a number may have lost its last digits.
+    if (this.#state === SCALAR && this.#closers.length === 0 && !this.#hasSeparators)
+      yield* this.push(Buffer.of(SPACE));
     if (this.#state !== VALUE || this.#closers.length > 0) throw this.#fault('invalid JSON (unexpected end)');
   }
 
@@ -149,7 +154,7 @@ export class JsonSplitter {
   #afterSure(memory: TextMemory, from: number, slice: Buffer): number {
     const depth = this.#closers.length;
     if ((slice[from] as number) <= SPACE || depth > KERNEL_DEPTH_MAX) return from;
-    if (depth === this.#listDepth || (depth === 0 && this.#path === undefined)) return this.#split(memory, from, slice);
+    if (depth === this.#listDepth || (depth === 0 && this.isSequence)) return this.#split(memory, from, slice);
     const isObject = this.#state >= NAME;
     // The names on the path are for this code, and so is a value behind a name.
     if (depth === this.#steps.length || (!isObject && this.#closers.at(-1) !== CLOSE_BRACKET)) return from;
@@ -190,7 +195,8 @@ export class JsonSplitter {
   }
 
   #take(byte: number): void {
-    if (this.#state === SCALAR && !SCALAR_BYTES.has(byte)) this.#endScalar();
+    // A number that reaches the next separator was cut off.
+    if (this.#state === SCALAR && !SCALAR_BYTES.has(byte) && byte !== RECORD_SEPARATOR) this.#endScalar();
     if (this.#state > AFTER_VALUE) this.#takeInToken(byte);
     else if (byte !== SPACE && byte !== NEWLINE && byte !== CARRIAGE_RETURN && byte !== TAB) this.#beginToken(byte);
   }
@@ -211,7 +217,7 @@ export class JsonSplitter {
 
   #takeInToken(byte: number): void {
     const state = this.#state;
-    if (state === SCALAR) this.#takeInScalar(byte);
+    if (state === SCALAR && byte !== RECORD_SEPARATOR) this.#takeInScalar(byte);
     else if (state === STRING && byte === QUOTE) this.#endString();
     else if (state === STRING && byte === BACKSLASH) this.#put(byte, ESCAPE);
     else if (state === ESCAPE && SHORT_ESCAPES.has(byte)) this.#put(byte, STRING);
@@ -236,6 +242,10 @@ export class JsonSplitter {
       [this.#state, this.#missing] = [MARK, 2];
       return;
     }
+    if (closers.length === 0 && byte === RECORD_SEPARATOR) {
+      this.#hasSeparators = true;
+      return;
+    }
     const opens = byte === OPEN_BRACE || byte === OPEN_BRACKET;
     if (!opens && byte !== QUOTE && !SCALAR_BYTES.has(byte)) throw this.#unexpected(byte);
     if (this.#elementDepth < 0) this.#locate(byte);
@@ -257,7 +267,7 @@ export class JsonSplitter {
   #locate(byte: number): void {
     const depth = this.#closers.length;
     const path = this.#path;
-    if (depth === 0 && path === undefined && byte === OPEN_BRACKET) [this.#listDepth, this.#hasFoundList] = [1, true];
+    if (depth === 0 && path === undefined && this.#beginsList(byte)) [this.#listDepth, this.#hasFoundList] = [1, true];
     else if (depth === this.#listDepth || path === undefined) {
       [this.#elementDepth, this.#elementStart, this.#isCopying] = [depth, this.#position, true];
     } else if (this.#steps.length === depth) {
@@ -271,6 +281,17 @@ export class JsonSplitter {
         this.#steps.push({ rest: step?.rest.slice(name.length + 1) ?? path, index: 0 });
       }
     }
+  }
+
+  /** Whether the value at the top level that begins with `byte` is an array of records. */
+  #beginsList(byte: number): boolean {
+    const mayBeList = byte === OPEN_BRACKET && !this.#hasSeparators;
+    if (!this.#hasFoundList) return mayBeList && this.#count === 0;
+    if (mayBeList) return true;
+    throw this.#fault(
+      'the input begins with an array of records, so only such arrays may follow it: to store each value whole, ' +
+        `put each on a line and use ${this.#names.lines}`,
+    );
   }
 
   #takeInScalar(byte: number): void {

@@ -299,6 +299,8 @@ suite('forms', () => {
       ['[{"id":1},\r\n{"id":2}]', /JSON array: use JSON/],
       [objects.map((object) => JSON.stringify(object, null, 2)).join('\n'), /spans lines: .*use JSON, with PATH/],
       [`${lines.join('')}\n`, /line.* use JSON/],
+      [lines.map((line) => `\x1e${line}\n`).join(''), /line 1: .*RFC 7464\): use JSON/],
+      [objects.map((object) => `\x1e${JSON.stringify(object, null, 2)}\n`).join(''), /RFC 7464\): use JSON/],
       [`{"Records":[${lines.join()}]}\n`, /use PATH=Records/, { jsonPath: 'Records' }],
       [lines.map((line) => `{"a":[${line}]}`).join(''), /use PATH=a|with PATH if/, { jsonPath: 'a' }],
       [`{"type":"FeatureCollection","features":[${lines.join()}]}`, /use PATH=features/, { jsonPath: 'features' }],
@@ -380,12 +382,23 @@ suite('forms', () => {
     await refused('[{"id":1},{"i', [], /a JSON array/);
   });
 
+  test('text that begins with a record separator is stored, unless JSON follows it', async () => {
+    for (const text of ['\x1ename\x1fvalue\nb', '\x1e\n{}', '\x1e[info] started']) {
+      assert.deepEqual(await read(text), { values: text.split('\n'), warnings: [] });
+    }
+  });
+
+  test('an array and an object that span lines are refused as lines', async () => {
+    await refused('[\n1\n]\n{\n"a": 1\n}\n', [], /JSON array: use JSON/);
+  });
+
   test('under a named format, a line is a line', async () => {
     for (const text of [
       '[{"id":1}]',
       '{"a":[{}]}',
       '[\n{}\n]',
       '{"a":"}{"}',
+      '\x1e{"id":1}\n\x1e[2]',
       '{"offset":0,"timestamp":5,"key":null}',
     ]) {
       assert.deepEqual(await read(text, NAMED), { values: text.split('\n'), warnings: [] });

@@ -40,6 +40,38 @@ test('an array, a wrapped array and a sequence give their values, in any layout 
   await fc.assert(property, RUNS);
 });
 
+test('each value of a sequence is whole, also an array, and with the separators of RFC 7464', async () => {
+  const property = fc.property(values, indent, places, (list, space, cuts) => {
+    const text = (value: unknown): string => `${JSON.stringify(value, null, space)}\n`;
+    for (const [separator, expected] of [
+      ['', [{}, ...list, [1, 2]]],
+      ['\x1e', [[1, 2], ...list]],
+    ] as const) {
+      const input = Buffer.from(expected.map((value) => separator + text(value)).join(''));
+      const { lines, error } = splitOf(cutAt(input, cuts));
+      assert.deepEqual([lines, error], [expected.map((value) => JSON.stringify(value)), undefined]);
+    }
+  });
+  await fc.assert(property, RUNS);
+  assert.deepEqual(bytewise('\x1e\x1e{"a":[1,2]}\n\x1e{"a":[3]}\n', 'a').lines, ['1', '2', '3']);
+});
+
+test('a value that is cut off before a separator is refused, and so is a sequence behind an array of records', () => {
+  for (const [text, lines, error] of [
+    ['\x1e1\n\x1e23\x1e4\n', ['1'], /element 2 at byte 5: invalid JSON/],
+    ['\x1e1\n\x1e23', ['1'], /unexpected end/],
+    ['\x1e{"a":\x1e1}\n', [], /element 1 at byte 2: invalid JSON/],
+    ['[1,\x1e2]', ['1'], /invalid JSON/],
+    ['[1,2]\n{"a":1}\n', ['1', '2'], /byte 7, before element 3: .* only such arrays .* format=lines$/],
+    ['[1]\n\x1e[2]\n', ['1'], /only such arrays/],
+  ] as const) {
+    for (const split of [bytewise(text), splitOf([Buffer.from(text)])]) {
+      assert.deepEqual(split.lines, lines);
+      assert.match(split.error ?? '', error);
+    }
+  }
+});
+
 test('mutated arrays are taken or refused as by JSON.parse', async () => {
   const piece = fc.oneof(
     fc.constantFrom(...Array.from('",\\{}[]:.-+eE019 \n\0é'), '\\u', 'null', '').map((text) => Buffer.from(text)),

@@ -12,7 +12,8 @@ export function withFormatOptions(command: Subcommand): Subcommand {
   const format = new Option(
     '--format <format>',
     'lines: each line is a value, as by default, but without refusing a JSON document; json: each element of an ' +
-      'array, or each value of a sequence; records: lines as read --json prints them, with all their fields',
+      'array, or each value of a sequence, also as jq --seq writes it; ' +
+      'records: lines as read --json prints them, with all their fields',
   );
   return command
     .addOption(format.choices(LINE_FORMATS))

@@ -5,9 +5,16 @@
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { PackedValues } from '../../internal.ts';
 import { KIB } from '../../limits/limits.ts';
-import { gluedAdvice, isJson, jsonFormOf, type OptionNames } from '../../text/input-forms.ts';
+import {
+  gluedAdvice,
+  isJson,
+  jsonFormOf,
+  type OptionNames,
+  RECORD_SEPARATOR,
+  sequenceAdvice,
+} from '../../text/input-forms.ts';
 import { refuse } from '../../text/json-line.ts';
-import { afterSpace } from '../../text/json-scanner.ts';
+import { afterSpace, OPEN_BRACE } from '../../text/json-scanner.ts';
 import { JsonSplitter } from '../../text/json-splitter.ts';
 
 const LINE_END: Buffer = Buffer.from('\n');
@@ -26,6 +33,7 @@ export class FormGate {
   #suspicion: Error | undefined;
   /** Checks the text, if its first value does not end on the first line. */
   #splitter: JsonSplitter | undefined;
+  #beginsWithObject = false;
   readonly #held: PackedValues[] = [];
 
   /** `isParsed`: each line has to be an object with certain fields, so any such object is meant as a record. */
@@ -46,7 +54,7 @@ export class FormGate {
   settle(beginning?: Buffer): PackedValues[] {
     if (beginning !== undefined && !this.#isOpen) this.#see(beginning);
     // An object that a crash has cut off can seem to go on in the one line behind it.
-    const isTorn = this.#filledLines <= 2 && this.#splitter?.isSequence === true && this.#splitter.heldBytes > 0;
+    const isTorn = this.#filledLines <= 2 && this.#beginsWithObject && this.#splitter?.isBetweenValues === false;
     if (this.#suspicion !== undefined && !isTorn) throw this.#suspicion;
     return this.release();
   }
@@ -74,16 +82,21 @@ export class FormGate {
 
   #judge(line: Buffer): void {
     const { lines, records } = this.#names;
-    const refusal = (advice: string): Error =>
-      refuse(this.#lines, this.#isParsed ? advice : `${advice}; ${lines} stores each line as it is`);
+    const refusal = (problem: string): Error =>
+      refuse(this.#lines, this.#isParsed ? problem : `${problem}; ${lines} stores each line as it is`);
     if (!this.#isParsed && READ_OUTPUT.test(line.toString('latin1', 0, HEAD_BYTES))) {
       throw refusal(`the input is the output of a read: ${records} copies its keys, timestamps and values`);
     }
-    const glued = this.#isParsed ? undefined : gluedAdvice(line, this.#names);
-    if (glued !== undefined) throw refusal(glued);
+    const advice = sequenceAdvice(line, this.#names) ?? (this.#isParsed ? undefined : gluedAdvice(line, this.#names));
+    if (advice !== undefined) throw refusal(advice);
     const form = jsonFormOf(line, this.#names);
     if (form === undefined || (this.#isParsed && form.kind === 'whole object')) return;
-    if (form.kind === 'spanning') this.#splitter = new JsonSplitter(undefined, Infinity);
+    if (form.kind === 'spanning') {
+      this.#beginsWithObject = line[afterSpace(line, 0)] === OPEN_BRACE;
+      this.#splitter = new JsonSplitter(undefined, Infinity);
+      // Behind a separator, the splitter takes any values in any order.
+      Array.from(this.#splitter.push(Buffer.of(RECORD_SEPARATOR)));
+    }
     if (this.#splitter === undefined || this.#goesOn(line)) this.#suspicion = refusal(form.advice);
   }
 

@@ -5,7 +5,14 @@ import type { BoundedAppender } from './bounded-appender.ts';
 import { CrLines } from './cr-lines.ts';
 import { type Chunks, decoded } from './input-decoder.ts';
 import { FormGate } from './form-gate.ts';
-import { generalAdvice, innerAdvice, isJson, type OptionNames, type Warn } from '../../text/input-forms.ts';
+import {
+  generalAdvice,
+  innerAdvice,
+  isJson,
+  type OptionNames,
+  sequenceAdvice,
+  type Warn,
+} from '../../text/input-forms.ts';
 import { JsonSplitter } from '../../text/json-splitter.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
@@ -168,7 +175,8 @@ function advising(reader: LineReader, names: OptionNames): LineReader {
       if (line > 1 || !isMillraceError(error)) throw error;
       const first = bytes[afterSpace(bytes, 0)];
       const isOtherForm = first === OPEN_BRACKET || (first === OPEN_BRACE && !isJson(bytes));
-      throw reworded(error, error.message, isOtherForm ? generalAdvice(names) : innerAdvice(bytes, names, false));
+      const advice = isOtherForm ? generalAdvice(names) : innerAdvice(bytes, names, false);
+      throw reworded(error, error.message, advice ?? sequenceAdvice(bytes, names));
     }
   };
 }
