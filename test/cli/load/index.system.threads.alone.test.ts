@@ -75,6 +75,11 @@ test('a test that is slower than its baseline allows exits with 4', async (t) =>
   const { code, stdout } = await runCli(['load', target, '--token', token, ...FLAGS, ...judged]);
   assert.equal(code, 4);
   assert.match(stdout, /p99<1\.2x \(0\.00120? ms\)/);
+
+  const other = { ...SHORT, target, token, baseline: { ...before, outcome: 'failed' } } as const;
+  await assert.rejects(load({ ...other, thresholds: ['p99<2x'] }), /baseline that did not fail/);
+  await assert.rejects(load({ ...other, baseline: before, rate: 7, thresholds: ['rate>=0.9x'] }), /rate was .* is 7/);
+  assert.equal((await load({ ...other, thresholds: ['errors==0', 'p99<60s'] })).outcome, 'passed');
 });
 
 test('a missed threshold exits with 4, and every output names it, the baseline and no secret', async (t) => {

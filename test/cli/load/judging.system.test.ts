@@ -1,7 +1,7 @@
 /** Thresholds, outcomes and the search, on the figures of a store that is only a formula. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compare, readBaseline } from '../../../src/products/load/baseline.ts';
+import { checkComparable, compare, readBaseline } from '../../../src/products/load/baseline.ts';
 import { findingsOf, outcomeText } from '../../../src/products/load/findings.ts';
 import { settingsOf } from '../../../src/products/load/option-checks.ts';
 import { outcomeOf } from '../../../src/products/load/outcome.ts';
@@ -65,6 +65,42 @@ test('a limit with x is a multiple of the baseline, which must have that figure'
   assert.throws(() => parseThreshold('p99<1.2x', 1), /requires --baseline/);
   assert.throws(() => parseThreshold('p95<1.2x', 1, baseline), /a baseline that has measured p95/);
   assert.throws(() => parseThreshold('errors<2x', 1, baseline), /must use <=/);
+});
+
+test('a baseline that failed is no measure, but one that only missed a threshold is', () => {
+  const check = (baseline: LoadResult): unknown => checkComparable(baseline, baseline.settings, false);
+  const slow = { latency: times(3_000) };
+  for (const baseline of [
+    resultOf(100, [], slow),
+    resultOf(100, ['p99<1s'], slow),
+    resultOf(100, ['p99<1ms'], { unsent: 5 }),
+    resultOf(100, [], { interrupted: 'SIGINT' }),
+  ]) {
+    assert.throws(() => check(baseline), /requires a baseline that did not fail/);
+  }
+  for (const baseline of [resultOf(100, []), resultOf(100, ['p99<1ms']), resultOf(100, ['p99<5s'], slow)]) {
+    assert.doesNotThrow(() => check(baseline));
+  }
+});
+
+test('a baseline must have the same load, but may have other settings of the store', () => {
+  const baseline = resultOf(150, []);
+  const settingsWith = (changed: object): LoadResult['settings'] => ({ ...baseline.settings, ...changed });
+  for (const changed of [{ rate: 600 }, { recordBytes: 1_000 }, { batch: 1 }, { seconds: 1 }, { records: 'file' }]) {
+    const expected = new RegExp(`same load, but ${Object.keys(changed).join()} was`);
+    assert.throws(() => checkComparable(baseline, settingsWith(changed), false), expected);
+  }
+  const beside = { url: 'http://127.0.0.1:1', verify: true, warmUpSeconds: 3, preallocate: true, period: 9 };
+  assert.doesNotThrow(() => checkComparable(baseline, settingsWith(beside), false));
+
+  const searched = { ...baseline, search: { maxRate: 150, limitedBy: null, trials: [] } };
+  assert.doesNotThrow(() => checkComparable(searched, settingsWith({ rate: 10 }), true));
+  assert.throws(() => checkComparable(baseline, baseline.settings, true), /without --find-max/);
+
+  const ofFile = (recordBytes: number) => ({ ...baseline, settings: settingsWith({ records: 'file', recordBytes }) });
+  const checkResult = checkComparable(ofFile(100), ofFile(1_024).settings, false);
+  assert.doesNotThrow(() => checkResult(ofFile(110)));
+  assert.throws(() => checkResult(ofFile(20)), /was 100 bytes and is 20/);
 });
 
 test('a malformed threshold is named', () => {
