@@ -148,7 +148,10 @@ test('times in short runs stay plain, because they compress better than their in
   const [group] = await assertReadsBack({ s: times(30_000, (index) => ({ timestamp: 17e11 + 1_000 * (index >> 2) })) });
   assert.deepEqual(
     group!.columns.slice(2, 4).map(({ meta_data }) => meta_data!.encodings),
-    [['PLAIN'], ['PLAIN']],
+    [
+      ['RLE', 'PLAIN'],
+      ['RLE', 'PLAIN'],
+    ],
   );
 });
 
@@ -158,6 +161,18 @@ test('offsets take next to no space, and those with gaps or beyond 32 bits read 
   for (const base of [0, 2 ** 31 - 500, 2 ** 52]) {
     const offsetOf = (index: number) => base + index * index;
     await assertReadsBack({ one: times(300, () => ({})), other: times(2, () => ({})) }, offsetOf);
+  }
+});
+
+test('pages are of version 1, and offsets with a large gap stay plain, as fastparquet needs', async () => {
+  for (const [gap, encoding] of [
+    [2 ** 23 - 1, 'DELTA_BINARY_PACKED'],
+    [2 ** 23, 'PLAIN'],
+  ] as const) {
+    const [group] = await assertReadsBack({ s: times(2, () => ({})) }, (index) => index * gap);
+    const pages = group!.columns.map(({ meta_data }) => meta_data!.encoding_stats!.at(-1)!);
+    assert.deepEqual(new Set(pages.map((page) => page.page_type)), new Set(['DATA_PAGE']));
+    assert.equal(pages[1]!.encoding, encoding);
   }
 });
 
