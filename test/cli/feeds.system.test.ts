@@ -39,11 +39,15 @@ for (const place of ['directory', 'URL']) {
       assert.equal((await host.run(['read', ...feed, wrong])).code, 2, wrong);
     }
     await output('trim', at, 'o-1', '1');
-    assert.equal((await host.run(['read', ...feed])).stderr, '');
+    for (const more of [[], ['--from', '1']]) {
+      const { code, stdout, stderr } = await host.run(['read', ...feed, ...more]);
+      assert.deepEqual([code, stdout, stderr], [0, 'b\nc\n', '']);
+    }
     for (const more of [[], ['--follow', '--to', '3']]) {
-      const { stdout, stderr } = await host.run(['read', ...feed, '--from', '0', ...more]);
-      assert.equal(stdout, 'b\nc\n');
-      assert.match(stderr, /^millrace: warning: skipping records .* position 0\n$/);
+      const { code, stdout, stderr } = await host.run(['read', ...feed, '--from', '0', ...more]);
+      assert.deepEqual([code, stdout], [1, 'b\nc\n']);
+      assert.match(stderr, /OFFSET_OUT_OF_RANGE: the output lacks records .* position 0;/);
+      assert.equal(/^millrace: warning: skipping records .* position 0\n/.test(stderr), more.length > 0);
     }
     assert.equal((await host.run(['feeds', at, '--prefix', 'o-'])).code, 2);
     await output('feeds', at, 'f ?', '--delete');
@@ -129,7 +133,7 @@ test('mistakes are refused, and the error says what to write', async (t) => {
   }
 });
 
-test('a read through a server warns of records that go after its answer has begun', async (t) => {
+test('a read through a server fails for records that go after its answer has begun', async (t) => {
   const { store, server } = await served(t, {}, { wal: { slots: 2, slotBytes: 4 * 1024 * 1024 } });
   const feed = await store.feed('all', { prefix: '' });
   const [kept, lost] = [await store.stream('kept'), await store.stream('lost')];
@@ -144,9 +148,10 @@ test('a read through a server warns of records that go after its answer has begu
       await lost.trim(1);
     }
   });
-  const { stdout, stderr } = await host.run(['read', server.url, '--feed', 'all']);
+  const { code, stdout, stderr } = await host.run(['read', server.url, '--feed', 'all']);
+  assert.equal(code, 1);
   assert.equal(stdout.replaceAll('\0', ''), `${'\n'.repeat(300)}last\n`);
-  assert.match(stderr, /skipping records .* position 300\n$/);
+  assert.match(stderr, /lacks records .* position 300;/);
 });
 
 test('offsets shows waiting records and dead letters, and no listing shows where they are kept', async (t) => {

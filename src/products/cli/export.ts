@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { bytes, counted } from '../command/text.ts';
 import { usageError } from '../command/usage.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { printable } from '../../errors/quote.ts';
 import { parseFrom, parsePath, parseStreamName, parseTo } from './arguments.ts';
 import { copyRecords, type Exported, type Selection } from './export/copy.ts';
@@ -20,6 +21,7 @@ interface ExportOptions extends StoreOptions, FilterFlags {
   readonly output?: string;
 }
 
+const HOLES_NAMED_MAX = 10;
 const OTHER_EXTENSIONS =
   /\.([ct]sv|xlsx?|xml|ya?ml|parq|pq|avro|orc|arrow|feather|sql|sqlite|(duck)?db|t?gz|zstd?|bz2|xz|lz4|br|zip|tar)$/i;
 
@@ -29,14 +31,15 @@ export function exportCommand(): Command {
     .summary('write records as NDJSON or Parquet, for analysis tools')
     .description(
       'Writes one row per record: its stream, offset, time, key, value and headers. JSON values stay JSON, so ' +
-        'that tools such as DuckDB can query their fields; text and binary values have columns of their own.',
+        'that tools such as DuckDB can query their fields; text and binary values have columns of their own. ' +
+        'If records are removed before the export reaches them, it writes the rest and exits with 1.',
     )
     .argument('[stream]', 'name of the stream; omit it with --prefix', parseStreamName)
     .option('--prefix <text>', 'every stream whose name starts with this text, sorted by name')
     .addOption(new Option('--format <format>', formats).choices(['ndjson', 'parquet']))
     .option(
       '-o, --output <file>',
-      'create or replace this file once the export is complete; default: standard output',
+      'create or replace this file once the export has ended; default: standard output',
       parsePath,
     )
     .option('--from <place>', 'first (default), last, an offset, or @time: milliseconds or a date', parseFrom)
@@ -75,10 +78,21 @@ async function exportRecords(location: StoreLocation, selection: Selection, opti
   await using store = await accessStore(location, 'read', options);
   const copy = (write: Write): Promise<Exported> => copyRecords(store, selection, { encoder, write, isTerminal });
   const directories = [location ?? '', parsePath(options.objects ?? '')].filter((path) => existsSync(path));
-  const { warnings, ...exported } = await (output === '-' ? copy(printRaw) : writeOutput(output, directories, copy));
-  for (const warning of warnings) warn(warning, json);
-  if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
+  const { holes, ...exported } = await (output === '-' ? copy(printRaw) : writeOutput(output, directories, copy));
   if (output !== '-') await (json ? printJson({ output, format, ...exported }) : print(summary(output, exported)));
+  checkWhole(holes);
+  if (exported.streams === 0) warn(`no stream's name starts with ${JSON.stringify(selection.name)}`, json);
+}
+
+/** The error has the code and the details of the first hole. */
+function checkWhole(holes: readonly MillraceError[]): void {
+  const [first] = holes;
+  if (first === undefined) return;
+  const named = holes.slice(0, HOLES_NAMED_MAX).map(({ message }) => message);
+  if (holes.length > named.length) named.push(`it has ${counted(holes.length - named.length, 'more hole')}`);
+  throw new MillraceError(first.code, `the export is incomplete: ${named.join('; ')}; all other records were written`, {
+    details: { ...first.details, holes: holes.length },
+  });
 }
 
 function checkExtension(output: string): void {
@@ -90,7 +104,7 @@ function checkExtension(output: string): void {
   );
 }
 
-function summary(output: string, exported: Omit<Exported, 'warnings'>): string {
+function summary(output: string, exported: Omit<Exported, 'holes'>): string {
   const what = `${counted(exported.records, 'record')} of ${counted(exported.streams, 'stream')}`;
   return `exported ${what} to ${printable(output)} (${bytes(exported.bytes)})\n`;
 }

@@ -1,6 +1,6 @@
 /** `millrace read`: records on standard output. */
 import { type Command, Option } from 'commander';
-import { isMillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Place } from '../../units/place.ts';
 import { systemClock } from '../../base/clock.ts';
 import { usageError } from '../command/usage.ts';
@@ -116,14 +116,27 @@ async function readFeed(location: StoreLocation, name: string, options: ReadFlag
   if (from === 'last' || typeof from === 'object')
     throw usageError('--from of a feed must be first, next or a position');
   let warnedAt = -Infinity;
+  let firstMissed: number | undefined;
   const skipped = (position: number): void => {
-    if (systemClock.monotonic() - warnedAt < WARNING_INTERVAL) return;
+    firstMissed ??= position;
+    // A follower may never end, so it cannot leave the gap to the error below.
+    if (until === undefined || systemClock.monotonic() - warnedAt < WARNING_INTERVAL) return;
     warnedAt = systemClock.monotonic();
-    warn(`skipping records that retention, a trim or a deletion has removed, the first at position ${position}`, json);
+    warn(`skipping ${removedRecords(position)}`, json);
   };
   await using store = await accessStore(location, 'read', options);
   const feed = await existingFeed(store, name, until);
   for await (const text of feed.lines({ ...requestOf(options, until), from, limit, skipped })) await printRaw(text);
+  if (firstMissed === undefined) return;
+  throw new MillraceError(
+    'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
+    `the output lacks ${removedRecords(firstMissed)}; all other records were printed`,
+    { details: { feed: name, position: firstMissed } },
+  );
+}
+
+function removedRecords(position: number): string {
+  return `records that retention, a trim or a deletion has removed, the first at position ${position}`;
 }
 
 function requestOf(options: ReadFlags, followUntil: AbortSignal | undefined): Omit<LinesRequest, 'from'> {

@@ -66,9 +66,9 @@ for (const place of ['directory', 'URL']) {
     const copy = (name: string) =>
       copyRecords(access, { name, isPrefix: name === '', range: { from: 0 } }, { encoder, write, isTerminal: true });
     await assert.rejects(copy('z'), /"z" was deleted before the export/);
-    const { warnings } = await copy('');
+    const { holes } = await copy('');
     const read = rows.indexOf('a798') - rows.indexOf('a0');
-    assert.match(warnings.join(), new RegExp(`offsets ${read} to 797 of "a".*"b" was deleted`));
+    assert.match(holes.join(), new RegExp(`offsets ${read} to 797 of "a".*"b" was deleted`));
     assert.match(rows.join(' '), /a798 a799 b0 .*c0/);
     await assert.rejects(copy('a'), /the first offset is 798/);
   });

@@ -26,12 +26,12 @@ export interface Exported {
   records: number;
   /** Of the output. */
   bytes: number;
-  /** About what was removed meanwhile. */
-  readonly warnings: string[];
+  /** One for each part of the selection that was removed before the export reached it. */
+  readonly holes: MillraceError[];
 }
 
 export async function copyRecords(store: StoreAccess, selection: Selection, to: Destination): Promise<Exported> {
-  const exported: Exported = { streams: 0, records: 0, bytes: 0, warnings: [] };
+  const exported: Exported = { streams: 0, records: 0, bytes: 0, holes: [] };
   const write: Write = (part) => {
     exported.bytes += part.length;
     return to.write(part);
@@ -40,10 +40,10 @@ export async function copyRecords(store: StoreAccess, selection: Selection, to: 
   const progress = isShown ? startProgress('export', await totalBytes(store, selection)) : undefined;
   let doneBytes = 0;
   try {
-    for await (const source of sources(store, selection, exported.warnings)) {
+    for await (const source of sources(store, selection, exported.holes)) {
       exported.streams += 1;
       const [stream] = source;
-      for await (const page of remainingPages(source, selection.isPrefix, exported.warnings)) {
+      for await (const page of remainingPages(source, selection.isPrefix, exported.holes)) {
         for (const part of to.encoder.add(stream, page)) await write(part);
         exported.records += page.length;
         if (progress === undefined) continue;
@@ -67,7 +67,7 @@ async function totalBytes(store: StoreAccess, { name, isPrefix, range }: Selecti
 async function* sources(
   store: StoreAccess,
   { name, isPrefix, range }: Selection,
-  warnings: string[],
+  holes: MillraceError[],
 ): AsyncGenerator<Source> {
   if (!isPrefix) {
     yield [name, await existingStream(store, name), range];
@@ -76,7 +76,7 @@ async function* sources(
   for await (const page of store.list({ prefix: name })) {
     for (const info of page) {
       const stream = await store.findStream(info.name);
-      if (stream === undefined) warnings.push(deletedMeanwhile(info.name));
+      if (stream === undefined) holes.push(deletedMeanwhile(info.name));
       else yield [info.name, stream, within(range, info)];
     }
   }
@@ -92,23 +92,30 @@ function within(range: RecordRange, { firstOffset, durableOffset }: StreamInfo):
 type Source = readonly [name: string, access: StreamAccess, range: RecordRange];
 type Pages = AsyncGenerator<RecordBatch>;
 
-/** Retention, a trim or the stream's deletion may remove records meanwhile: `warnings` gets what the pages lack. */
-async function* remainingPages(source: Source, isPrefix: boolean, warnings: string[]): Pages {
+/** Retention, a trim or the stream's deletion may remove records meanwhile: `holes` gets what the pages lack. */
+async function* remainingPages(source: Source, isPrefix: boolean, holes: MillraceError[]): Pages {
   try {
-    yield* pastTrims(source, isPrefix, warnings);
-  } catch (cause) {
-    if (!isMillraceError(cause, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw cause;
+    yield* pastTrims(source, isPrefix, holes);
+  } catch (error) {
+    if (!isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) throw error;
     const [stream] = source;
-    if (!isPrefix) throw new MillraceError(cause.code, deletedMeanwhile(stream), { details: { stream }, cause });
-    warnings.push(deletedMeanwhile(stream));
+    if (!isPrefix) throw deletedMeanwhile(stream);
+    holes.push(deletedMeanwhile(stream));
   }
 }
 
-function deletedMeanwhile(name: string): string {
-  return `stream ${JSON.stringify(name)} was deleted before the export had read all of it`;
+function deletedMeanwhile(stream: string): MillraceError {
+  const message = `stream ${JSON.stringify(stream)} was deleted before the export had read all of it`;
+  return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { stream } });
 }
 
-async function* pastTrims([name, access, range]: Source, isPrefix: boolean, warnings: string[]): Pages {
+function trimmedMeanwhile(stream: string, from: number, to: number): MillraceError {
+  const removed = `offsets ${from} to ${to - 1} of ${JSON.stringify(stream)}`;
+  const message = `retention or a trim removed ${removed} before the export reached them`;
+  return new MillraceError('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', message, { details: { stream, from, to } });
+}
+
+async function* pastTrims([name, access, range]: Source, isPrefix: boolean, holes: MillraceError[]): Pages {
   const end = Math.min((await access.info()).durableOffset, range.to ?? Infinity);
   for (let resumed: number | undefined; resumed === undefined || resumed < end;) {
     try {
@@ -119,8 +126,7 @@ async function* pastTrims([name, access, range]: Source, isPrefix: boolean, warn
       const { details } = error;
       const [from, first] = [Number(details['offset']), Number(details['firstOffset'] ?? details['bound'])];
       if (!(from < first) || (!isPrefix && from === range.from)) throw error;
-      const removed = `offsets ${from} to ${Math.min(first, end) - 1} of ${JSON.stringify(name)}`;
-      if (from < end) warnings.push(`retention or a trim removed ${removed} before the export reached them`);
+      if (from < end) holes.push(trimmedMeanwhile(name, from, Math.min(first, end)));
       resumed = first;
     }
   }
