@@ -26,7 +26,7 @@ export type { GroupSplit } from './append/durability.ts';
 // The engine's own checks and errors, for input that is refused before it reaches a store.
 export { checkStreamName } from './stream/name.ts';
 export { checkReference } from './tracking/reference.ts';
-export { checkFeedName, prefixOf, refusePattern } from './store/feed-rules.ts';
+export { checkFeedName, prefixOf, refusePattern } from './feeds/feed-rules.ts';
 export { exactValueRoom, isBareValue } from './record/record-input.ts';
 export { checkRecordLimits } from './record/header-input.ts';
 export { checkedRecord } from './record/record-snapshot.ts';
@@ -39,7 +39,7 @@ export { replicaSettings } from './store/config/replica-options.ts';
 export { parseConnectionString } from './backends/postgres/connection-string.ts';
 
 // Listing and changing streams and feeds. `Store.catalogue` does so without opening them.
-export { streamPages } from './store/stream-listing.ts';
+export { streamPages } from './stream/stream-listing.ts';
 export { unlessGone } from './coordinator/unless-gone.ts';
 export { isInFeed } from './record/feed-definition.ts';
 export { namingWayOut } from './stream/trim-options.ts';
@@ -51,7 +51,7 @@ export {
   type OffsetChanges,
   ownedOffset,
   trackingStreamOf,
-} from './stream/offset-changes.ts';
+} from './offsets/offset-changes.ts';
 export type { ExternalPosition, PositionSource } from './store/stats/external-consumers.ts';
 export { LAG_SERIES_MAX } from './store/stats/lag-gauge.ts';
 

@@ -20,7 +20,7 @@ import type { StoreLock } from './directory/lock.ts';
 import type { ClockTrust } from '../retention/clock-trust.ts';
 import type { Collector } from './maintenance/collector.ts';
 import type { StoreLog } from './tail/inspect-log.ts';
-import type { JournalMoves } from './maintenance/journal-moves.ts';
+import type { JournalMoves } from '../feeds/index/journal-moves.ts';
 import type { Settings } from './config/options.ts';
 import type { StoreMemory } from './config/store-memory.ts';
 import type { RecoveredStream } from './recovery/recovered-streams.ts';

@@ -1,13 +1,10 @@
 /** What the streams of a store see of it. */
 import { unpackedForm } from '../record/chunk-form.ts';
 import { LoopShare } from '../base/loop-share.ts';
-import { freeBytes } from '../base/node-file-system.ts';
 import { Outages } from '../read/outages.ts';
 import type { Removals } from '../read/removals.ts';
-import { Spill } from '../read/spill.ts';
 import { CallOrder } from '../stream/call-order.ts';
 import type { ConsumerTies, StreamContext } from '../stream/context.ts';
-import { PagesAhead } from '../stream/feed/pages-ahead.ts';
 import type { StreamTail } from '../stream/tail.ts';
 import { Watcher } from '../read/watcher.ts';
 import type { ExitFlush } from '../tracking/exit-flush.ts';
@@ -53,14 +50,6 @@ export function streamContext(
     shared: parts.shared,
     trackers: writer?.trackers,
     compactedRecords: () => parts.compaction?.recordsDropped ?? 0,
-    spill: new Spill({
-      ...parts.spillPlace,
-      clock: parts.clock,
-      timers: parts.timers,
-      closing: guards.closing,
-      freeBytes,
-    }),
-    pagesAhead: new PagesAhead(),
     findStream: (name) => guards.findStream(name),
     objectSize: (key) => parts.objects.size(key),
     loopShare: new LoopShare(),

@@ -5,13 +5,11 @@ import type { Timers } from '../base/timers.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/cursor.ts';
 import type { Lane } from '../append/lane.ts';
-import type { Spill } from '../read/spill.ts';
 import type { InfoSource, StreamInfo } from '../read/stream-info.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import type { OffsetGuards } from '../tracking/offset-guards.ts';
 import type { Trackers } from '../tracking/trackers.ts';
 import type { CallOrder } from './call-order.ts';
-import type { PagesAhead } from './feed/pages-ahead.ts';
 import type { StreamTail } from './tail.ts';
 
 /** What a stream or a feed's index, the source, has to do for its consumers of `millrace/consume`. */
@@ -58,9 +56,6 @@ export interface StreamContext extends BatchSource, InfoSource {
   /** Other processes write to the store, and its coordinator keeps the consumers' offsets. */
   readonly shared: boolean;
   readonly announcer: Announcer;
-  /** What the readers of feeds have fetched ahead. */
-  readonly spill: Spill;
-  readonly pagesAhead: PagesAhead;
   readonly order: CallOrder;
   /** Absent in a read-only store. */
   readonly trackers: Pick<Trackers, 'of' | 'committedEnd'> | undefined;

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type OpenOptions, restore, type Store } from '../../src/index.ts';
 import { auditFeeds } from '../support/feed-audit.ts';
 import { type StoreFolder, texts } from '../support/test-store.ts';
-import { KEYED } from './feed-history.ts';
+import { KEYED } from '../feeds/feed-history.ts';
 
 export interface StreamState {
   readonly values: readonly (string | undefined)[];

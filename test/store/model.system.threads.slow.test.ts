@@ -25,7 +25,7 @@ import {
   StoreFolder,
 } from '../support/test-store.ts';
 import { BackupHistory } from './backup-history.ts';
-import { FeedHistory, type FeedStep, feedStep, KEYED } from './feed-history.ts';
+import { FeedHistory, type FeedStep, feedStep, KEYED } from '../feeds/feed-history.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const CONSUMER = 'billing';

@@ -13,6 +13,8 @@ const RANKS: readonly (readonly string[])[] = [
   ...['append', 'text', 'read'].map((name) => [name]),
   ['retention', 'tracking'],
   ['stream'],
+  ['feeds'],
+  ['offsets'],
   ...['directory', 'threads', 'config', 'ownership', 'maintenance', 'producers'].map((name) => [`store/${name}`]),
   ...['recovery', 'writer', 'space', 'tail', 'stats'].map((name) => [`store/${name}`]),
   ['backup'],
@@ -72,7 +74,7 @@ const ENGINE_PARTS = /^src\/((ring|wal|memtable|segment|flush)\/|coordinator\/(?
  * The folders of `src/compaction`, lowest first. `.` stands for the files directly in it. `rewrite` runs on a worker,
  * so it ranks below all that needs the coordinator.
  */
-const COMPACTION_ORDER: readonly string[] = ['common', 'rewrite', 'view', 'plan', 'job', 'feeds', '.'];
+const COMPACTION_ORDER: readonly string[] = ['common', 'rewrite', 'view', 'plan', 'job', '.'];
 
 const INNER_ORDERS: Readonly<Record<string, readonly string[]>> = { compaction: COMPACTION_ORDER };
 

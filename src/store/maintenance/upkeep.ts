@@ -8,7 +8,7 @@ import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
 import { Retention, type RetentionParts } from '../../retention/retention.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
-import type { JournalMoves } from './journal-moves.ts';
+import type { JournalMoves } from '../../feeds/index/journal-moves.ts';
 
 const INTERVAL = 10_000;
 /** How long opening and closing work on what is due, and how long closing then waits for the jobs to give up. */

@@ -9,6 +9,7 @@ import { embeddedCoordinator, type LocalCoordinator } from '../../coordinator/em
 import type { Ledger } from '../../coordinator/ledger.ts';
 import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
+import { IndexPruner } from '../../feeds/pruning/index-pruner.ts';
 import { MIB } from '../../limits/limits.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { Followers } from '../../read/followers.ts';
@@ -22,7 +23,7 @@ import { prepareDirectory } from '../directory/birth.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { ClockTrust } from '../../retention/clock-trust.ts';
-import { JournalMoves } from '../maintenance/journal-moves.ts';
+import { JournalMoves } from '../../feeds/index/journal-moves.ts';
 import { guardedPool } from '../ownership/guarded-pool.ts';
 import type { CommonParts, LocalParts, WriterParts } from '../parts.ts';
 import type { StoreDirectory } from './open-directory.ts';
@@ -167,7 +168,7 @@ function makeCompactionAgent(parts: JobContext, segments: SegmentAccess, trust: 
     ...parts,
     runner: pool,
     readFooter: (objectKey, keep) => segments.footer(objectKey, keep),
-    segments,
+    makePruner: (host) => new IndexPruner(host, segments),
     trustsClock: () => trust.check(),
     clock: environment.clock,
     sleep: (milliseconds, signal) => environment.timers.sleep(milliseconds, signal),

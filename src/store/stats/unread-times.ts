@@ -5,7 +5,7 @@ import { readBatchesFrom } from '../../read/cursor.ts';
 import { Halt } from '../../read/halt.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { StreamContext } from '../../stream/context.ts';
-import type { Feed } from '../../stream/feed/feed.ts';
+import type { Feed } from '../../feeds/feed.ts';
 import { SMALLEST_READ } from '../../stream/range-read.ts';
 import type { ConsumerOffset } from '../../tracking/consumers.ts';
 

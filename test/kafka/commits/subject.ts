@@ -7,7 +7,7 @@ import { OFFSET_COMMIT } from '../../../src/products/kafka/commits/offset-commit
 import { OFFSET_FETCH } from '../../../src/products/kafka/commits/offset-fetch.ts';
 import type { Membership } from '../../../src/products/kafka/groups/membership.ts';
 import { Topics } from '../../../src/products/kafka/topics/topics.ts';
-import type { Batch } from '../../../src/stream/batch.ts';
+import type { Batch } from '../../../src/store/batch.ts';
 import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
 import { brokerContext } from '../../support/kafka.ts';
 import { numbered, StoreFolder } from '../../support/test-store.ts';

@@ -41,7 +41,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a batch stores an offset before its mark',
-    file: 'src/stream/batch.ts',
+    file: 'src/store/batch.ts',
     source: '.finally(order.hold(source))',
     replacement: '',
     breaks: 'the records after a stored offset run again',

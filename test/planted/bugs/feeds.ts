@@ -23,7 +23,7 @@ export const FEED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'feed exists before its older records are indexed',
-    file: 'src/store/open-feeds.ts',
+    file: 'src/feeds/open-feeds.ts',
     source: 'indexConfig(prefix, true)',
     replacement: 'indexConfig(prefix)',
     breaks: 'a crash leaves the whole feed or none',
@@ -31,7 +31,7 @@ export const FEED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'feed reader trusts a truncation that is not durable',
-    file: 'src/stream/feed/feed-window.ts',
+    file: 'src/feeds/skip-removed/feed-window.ts',
     source: 'await this.#context.tail.whenTruncated?.(strands);',
     replacement: '',
     breaks: 'no reader sees a later position before an earlier one',

@@ -1,0 +1,54 @@
+/** A feed, batch by batch. */
+import { Reading } from '../read/reading.ts';
+import { isPromise, type Soon } from '../read/steps.ts';
+import { type BatchRecord, ListBatch } from '../record/list-batch.ts';
+import type { FeedWindow } from './skip-removed/feed-window.ts';
+import type { FeedRecord } from './read-options.ts';
+
+/** Records of a feed, in the order of their positions. */
+export class FeedBatch<
+  Item extends BatchRecord & Pick<FeedRecord, 'position' | 'stream'> = FeedRecord,
+> extends ListBatch<Item> {
+  /** Position of record 0. */
+  readonly firstPosition: number = this.position(0);
+  /** The `from` at which reading goes on: one past the position of the last record. */
+  readonly nextPosition: number = this.position(this.length - 1) + 1;
+
+  /** Position of record `index`. */
+  position(index: number): number {
+    return this.record(index).position;
+  }
+
+  /** Name of the stream of record `index`. */
+  stream(index: number): string {
+    return this.record(index).stream;
+  }
+}
+
+/** @internal */
+export class FeedBatches extends Reading<FeedBatch> {
+  readonly #windows: Reading<FeedWindow>;
+  readonly #take: (window: FeedWindow | undefined) => FeedBatch | undefined;
+
+  /** Taking a record reports the gap in front of it, so a batch has at most as many as are `wanted`. */
+  constructor(windows: Reading<FeedWindow>, wanted: () => number = () => Infinity) {
+    super();
+    this.#windows = windows;
+    this.#take = (window) => window && takeBatch(window, wanted());
+  }
+
+  pull(): Soon<FeedBatch | undefined> {
+    const next = this.#windows.pull();
+    return isPromise(next) ? next.then(this.#take) : this.#take(next);
+  }
+
+  end(): void {
+    this.#windows.end();
+  }
+}
+
+function takeBatch(window: FeedWindow, most: number): FeedBatch {
+  const records: FeedRecord[] = [];
+  while (records.length < most && records.length < window.length) records.push(window.record(records.length));
+  return new FeedBatch(records, window.isCaughtUp);
+}

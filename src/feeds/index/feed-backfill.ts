@@ -1,0 +1,105 @@
+/**
+ * Indexes the records that a store with a WAL holds as a feed is declared. Appends go on meanwhile: the tap gathers
+ * their entries, which follow those of the older records.
+ */
+import type { TappedFeed } from '../../append/feed-tap.ts';
+import type { Lane } from '../../append/lane.ts';
+import { Slicer } from '../../base/slices.ts';
+import { ONE_RUN } from '../../coordinator/coordinator.ts';
+import { FeedEntries } from '../../record/feed-entries.ts';
+import { PAGE_ENTRIES_MAX, pageAt } from '../../record/feed-page.ts';
+import type { StreamContext } from '../../stream/context.ts';
+import { streamPages, userStreams } from '../../stream/stream-listing.ts';
+
+const ENTRIES_AT_ONCE: number = 1_024 * PAGE_ENTRIES_MAX;
+
+/** What feeds need of the writer of a store with a WAL. */
+export interface FeedWriter {
+  readonly lane: Lane;
+  readonly producers: { refuseHeldNames(matches: (name: string) => boolean): void };
+  flushOwn(): Promise<void>;
+}
+
+/** `feed` is deferred. Resolves when it no longer is, and the entries so far are in segments. */
+export async function backfill(context: StreamContext, writer: FeedWriter, feed: TappedFeed): Promise<void> {
+  const { coordinator } = context;
+  const { lane } = writer;
+  const appended = new FirstEntries(feed.entries);
+  const slicer = new Slicer();
+  let flushed: Promise<void> | undefined;
+  const listing = streamPages({ streams: (range) => userStreams(coordinator, range) }, { prefix: feed.prefix });
+  for await (const streams of listing) {
+    context.check();
+    // From then on the coordinator knows all records that the tap has not seen.
+    await (flushed ??= writer.flushOwn());
+    const questions = streams.map(({ streamId }) => ({ streamId, fromOffset: 0 }));
+    const answers = await coordinator.findManyRuns(questions, ONE_RUN);
+    await appended.catchUp(slicer);
+    const older = new FeedEntries();
+    for (const [at, { streamId }] of streams.entries()) {
+      const stored = answers[at];
+      if (typeof stored !== 'object') continue;
+      const { nextOffset, epoch } = appended.of(streamId) ?? stored;
+      if (nextOffset > stored.firstOffset)
+        older.add(streamId, stored.firstOffset, nextOffset - stored.firstOffset, epoch);
+    }
+    await writeAll(lane, feed, older);
+  }
+  const gathered = feed.entries;
+  feed.entries = new FeedEntries();
+  await writeAll(lane, feed, gathered);
+  const writeRest = pageWriter(lane, feed, feed.entries, 0, Infinity);
+  await lane.appendFrames(() => {
+    if (!writeRest()) return false;
+    feed.entries = new FeedEntries();
+    feed.isDeferred = false;
+    return true;
+  });
+  // These pages share no block with their records: a salvage or a read-only store could find the records without them.
+  if (feed.index.nextOffset > 0) await writer.flushOwn();
+}
+
+async function writeAll(lane: Lane, feed: TappedFeed, entries: FeedEntries): Promise<void> {
+  for (let from = 0; from < entries.length; from += ENTRIES_AT_ONCE) {
+    await lane.appendFrames(pageWriter(lane, feed, entries, from, from + ENTRIES_AT_ONCE));
+  }
+}
+
+/** The returned function writes until the ring is full, and says whether it is done. */
+function pageWriter(lane: Lane, feed: TappedFeed, entries: FeedEntries, from: number, to: number): () => boolean {
+  let next = from;
+  return () => {
+    // This ends the open frame, whose entry may be the last to write.
+    lane.close();
+    for (; next < Math.min(to, entries.length); next += PAGE_ENTRIES_MAX) {
+      if (!lane.feeds.writePage(feed, pageAt(entries, next))) return false;
+    }
+    return true;
+  };
+}
+
+/** Where each stream ended before its first append that the tap has seen. */
+class FirstEntries {
+  readonly #entries: FeedEntries;
+  readonly #indexes = new Map<number, number>();
+  #seen = 0;
+
+  constructor(entries: FeedEntries) {
+    this.#entries = entries;
+  }
+
+  async catchUp(slicer: Slicer): Promise<void> {
+    for (const end = this.#entries.length; this.#seen < end; this.#seen += 1) {
+      const streamId = this.#entries.streamId(this.#seen);
+      if (!this.#indexes.has(streamId)) this.#indexes.set(streamId, this.#seen);
+      const pause = slicer.spend(0.05);
+      if (pause !== undefined) await pause;
+    }
+  }
+
+  of(streamId: number): { readonly nextOffset: number; readonly epoch: number } | undefined {
+    const index = this.#indexes.get(streamId);
+    if (index === undefined) return undefined;
+    return { nextOffset: this.#entries.firstOffset(index), epoch: this.#entries.epoch(index) };
+  }
+}

@@ -1,0 +1,188 @@
+/** The feeds of a store: declares, finds and deletes them, and keeps the WAL's tap in step. */
+import type { WritableStreamState } from '../append/frame-appender.ts';
+import { required } from '../base/assert.ts';
+import type { SpillPlace } from '../base/nameless-file.ts';
+import { freeBytes } from '../base/node-file-system.ts';
+import { Turns } from '../base/turns.ts';
+import { ONE_RUN } from '../coordinator/coordinator.ts';
+import { checkRoomForFeed } from './feed-limits.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
+import { definitionOf, type FeedDefinition, type FeedDescription } from '../record/feed-definition.ts';
+import { INDEX_NAME_PREFIX, indexConfig, indexNameOf, isInFeed } from '../record/feed-definition.ts';
+import type { StreamContext } from '../stream/context.ts';
+import { type FeedIndex, storedIndex } from './index/feed-index.ts';
+import { Feed } from './feed.ts';
+import { JournaledIndex } from './index/journaled-index.ts';
+import { checkStreamName } from '../stream/name.ts';
+import type { StoreStreams } from '../stream/store-streams.ts';
+import type { OpenStreamOptions } from '../stream/stream-options.ts';
+import type { Stream } from '../stream/stream.ts';
+import { backfill, type FeedWriter } from './index/feed-backfill.ts';
+import { checkFeedName, checkSamePrefix, type FeedOptions, prefixOf, refusePattern } from './feed-rules.ts';
+import { PagesAhead } from './index/pages-ahead.ts';
+import { Spill } from './spill/spill.ts';
+
+export class OpenFeeds {
+  readonly #context: StreamContext;
+  readonly #streams: StoreStreams;
+  readonly #wal: FeedWriter | undefined;
+  readonly #spill: Spill;
+  readonly #pagesAhead = new PagesAhead();
+  readonly #handles = new WeakMap<Stream, Feed>();
+  readonly #changes = new Turns();
+  /** By feed name, the end of its last declaration or deletion, while that is under way. */
+  readonly #changing = new Map<string, Promise<unknown>>();
+
+  constructor(context: StreamContext, streams: StoreStreams, wal: FeedWriter | undefined, spillPlace: SpillPlace) {
+    this.#context = context;
+    this.#streams = streams;
+    this.#wal = wal;
+    const { clock, timers, closing } = context;
+    this.#spill = new Spill({ ...spillPlace, clock, timers, closing, freeBytes });
+  }
+
+  /** Must end before the first append. It reads no segment, so that appends depend on none. */
+  async start(failed: (error: unknown) => void): Promise<void> {
+    const lane = this.#wal?.lane;
+    if (lane === undefined || lane.failure !== undefined) return;
+    for (const feed of await this.#definitions()) {
+      const { streamId } = feed;
+      // Memory first: what a flush takes from there meanwhile is in the coordinator's answer.
+      const nextOffset =
+        lane.memtable.durableNextOffset(streamId, Infinity) ??
+        (await this.#context.coordinator.findRuns(streamId, 0, ONE_RUN)).nextOffset;
+      // If this fails, as on a full disk, the next opening or declaration tries again.
+      if (feed.isUnfinished) await this.#remove(feed.name).catch(failed);
+      else
+        lane.feeds.add(
+          feed,
+          this.#streams.stateOf(streamId) ?? { streamId, nextOffset, epoch: 0, userBytes: 0 },
+          false,
+        );
+    }
+  }
+
+  async open(name: string, options: FeedOptions): Promise<Feed> {
+    checkFeedName(name);
+    const prefix = prefixOf(options);
+    const declare = async (given: string): Promise<Feed | undefined> => {
+      const existing = await this.#find(name);
+      if (existing === undefined) await this.#changes.take(() => this.#declare({ name, prefix: given }));
+      return existing ?? this.#find(name);
+    };
+    const feed = await this.#inTurn(name, () => (prefix === undefined ? this.#find(name) : declare(prefix)));
+    if (feed === undefined) {
+      const message = `there is no feed ${JSON.stringify(name)}: declare it with a prefix first`;
+      throw new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', message, { details: { feed: name } });
+    }
+    checkSamePrefix(feed, prefix);
+    return feed;
+  }
+
+  async list(): Promise<FeedDescription[]> {
+    return (await this.#definitions()).flatMap(({ name, prefix, isUnfinished }) =>
+      isUnfinished ? [] : { name, prefix },
+    );
+  }
+
+  delete(name: string): Promise<boolean> {
+    checkFeedName(name);
+    return this.#inTurn(name, () => this.#remove(name));
+  }
+
+  /** As `OpenStreams.hand`, unless the stream is in a feed: two lanes have no common order. */
+  async hand<Taken>(
+    name: string,
+    options: OpenStreamOptions,
+    take: (state: WritableStreamState) => Taken,
+  ): Promise<Taken> {
+    this.#context.check();
+    checkStreamName(name);
+    this.#checkOutside(name);
+    return this.#streams.hand(name, options, (state) => {
+      this.#checkOutside(name);
+      return take(state);
+    });
+  }
+
+  #checkOutside(streamName: string): void {
+    const [feed] = this.#wal?.lane.feeds.feedsNaming(streamName) ?? [];
+    if (feed === undefined) return;
+    const { name } = feed;
+    throw new MillraceError(
+      'ERR_MILLRACE_UNSUPPORTED',
+      `${streamName} is in feed ${JSON.stringify(name)}, so a producer cannot take it: append in the store's thread`,
+      { details: { stream: streamName, feed: name } },
+    );
+  }
+
+  /** Calls that name the same feed take effect in their order. */
+  #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
+    const result = this.#changing.get(name)?.then(work, work) ?? work();
+    this.#changing.set(name, result);
+    return result.finally(() => this.#changing.get(name) === result && this.#changing.delete(name));
+  }
+
+  async #definitions(): Promise<FeedDefinition[]> {
+    return (await this.#context.coordinator.streams({ prefix: INDEX_NAME_PREFIX })).map(definitionOf);
+  }
+
+  async #find(name: string): Promise<Feed | undefined> {
+    this.#context.check();
+    const index = (await this.#streams.findIndex(indexNameOf(name)))?.handle;
+    const definition = index && definitionOf(index);
+    if (index === undefined || definition?.isUnfinished !== false) return undefined;
+    return this.#handles.getOrInsertComputed(
+      index,
+      () => new Feed(definition, index, this.#pagesOf(index), this.#context, this.#spill),
+    );
+  }
+
+  #pagesOf(index: Stream): FeedIndex {
+    const stored = storedIndex(index, this.#pagesAhead);
+    // A store with a WAL has no journals, whether this process writes that WAL or follows it.
+    if (this.#wal !== undefined || this.#context.tail.unflushedTracking !== undefined) return stored;
+    return new JournaledIndex(index, stored, this.#context.coordinator);
+  }
+
+  async #declare(feed: FeedDescription): Promise<void> {
+    this.#context.check();
+    const { failure } = this.#context.writer();
+    if (failure !== undefined) throw failure;
+    refusePattern(feed.prefix);
+    checkRoomForFeed(
+      (await this.list()).filter(({ name }) => name !== feed.name),
+      feed,
+    );
+    if (this.#wal !== undefined) return this.#declareInLog(this.#wal, feed);
+    await this.#context.coordinator.declareFeed(feed.name, feed.prefix);
+  }
+
+  async #declareInLog(wal: FeedWriter, { name, prefix }: FeedDescription): Promise<void> {
+    const refuseHeld = (): void => wal.producers.refuseHeldNames((held) => isInFeed(held, prefix));
+    refuseHeld();
+    await this.#remove(name);
+    await this.#context.coordinator.createStream(indexNameOf(name), indexConfig(prefix, true));
+    try {
+      const index = required(await this.#streams.findIndex(indexNameOf(name)), 'the index was just created');
+      this.#context.check();
+      refuseHeld();
+      await backfill(this.#context, wal, wal.lane.feeds.add({ name, prefix }, index, true));
+      await index.handle.configure(indexConfig(prefix));
+    } catch (error) {
+      await this.#remove(name).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** A feed stays in the tap until it is durably deleted, unless it is unfinished: nothing depends on that one. */
+  async #remove(name: string): Promise<boolean> {
+    const index = await this.#streams.describe(indexNameOf(name));
+    if (index === undefined) return false;
+    const { streamId, isUnfinished } = definitionOf(index);
+    if (isUnfinished) this.#wal?.lane.feeds.remove(streamId);
+    const deleted = await this.#streams.deleteExactly(index);
+    this.#wal?.lane.feeds.remove(streamId);
+    return deleted && !isUnfinished;
+  }
+}

@@ -1,0 +1,101 @@
+/** How a feed is read, and what a reader gets. */
+import { checkFunction, checkSignal, invalid, optional, shown } from '../errors/argument-checks.ts';
+import { checkOptionNames } from '../errors/option-names.ts';
+import { checkFilter, FILTER_OPTIONS, type FilterOptions } from '../read/read-filter.ts';
+import { checkFollow, checkFromSpelling } from '../read/read-options.ts';
+import type { StreamRecord } from '../record/record-batch.ts';
+import { toTimestamp } from '../units/values.ts';
+
+/** A record as it is read from a feed. */
+export interface FeedRecord extends StreamRecord {
+  /** Its place in the feed. Positions ascend from 0 and never change; removed records leave gaps. */
+  readonly position: number;
+  /** The name of its stream. */
+  readonly stream: string;
+}
+
+/** Where reading a feed starts. */
+export type FeedReadFrom =
+  /** The oldest record. */
+  | 'first'
+  /** Behind the newest record: only what becomes durable once the first record is asked for. */
+  | 'next'
+  /** At this position, or at the next one that still has a record. */
+  | number
+  /** Behind the position stored for this reference; at the oldest record when there is none. */
+  | {
+      /** The name that the position was stored under. */
+      readonly reference: string;
+    };
+
+/** How a feed is read. */
+export interface FeedReadOptions extends FilterOptions {
+  /** Default `first`. */
+  readonly from?: FeedReadFrom;
+  /** End before this position. Default none. */
+  readonly to?: number;
+  /** Stop after this many records. Default unlimited. */
+  readonly limit?: number;
+  /**
+   * Wait for new records at the end instead of stopping, and for an object store or database that cannot be reached
+   * instead of failing. Default false.
+   */
+  readonly follow?: boolean;
+  /**
+   * Needs `follow`. Called and awaited each time the loop has handled every record that the feed had when the reader
+   * last looked, and once at the start if there is nothing to read. What it throws ends the reading.
+   */
+  readonly onCaughtUp?: () => unknown;
+  /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
+  readonly signal?: AbortSignal;
+  /**
+   * When retention, a trim or the deletion of its stream has removed the next record: `skip` (default) goes on; `error`
+   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. Without a given or stored position, the reading skips
+   * until its first record in any case.
+   */
+  readonly onTrimmed?: 'error' | 'skip';
+  /**
+   * Told of the positions of such records that were passed over, [from, to), before the record behind them is returned.
+   * What it throws ends the reading.
+   */
+  readonly skipped?: (from: number, to: number) => void;
+}
+
+export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
+  'from',
+  'to',
+  ...FILTER_OPTIONS,
+  'limit',
+  'follow',
+  'onCaughtUp',
+  'signal',
+  'onTrimmed',
+  'skipped',
+]);
+const FROM_NAMES: ReadonlySet<string> = new Set(['reference']);
+
+/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
+export function checkFeedReadOptions(options: FeedReadOptions): void {
+  checkOptionNames(options, FEED_READ_OPTIONS, 'feed.read');
+  const { from = 'first' } = options as { readonly from?: unknown };
+  for (const place of [from, options.to]) {
+    if (typeof place === 'object' && place !== null && ('timestamp' in place || toTimestamp(place) !== place)) {
+      throw invalid('from and to of a feed must not be times: use since and until');
+    }
+  }
+  const isReference = typeof from === 'object' && from !== null && 'reference' in from;
+  if (!(from === 'first' || from === 'next' || typeof from === 'number' || isReference)) {
+    checkFromSpelling(from, FROM_NAMES, 'feed.read');
+    throw invalid(`from of a feed must be 'first', 'next', a position or { reference }, not ${shown(from)}`);
+  }
+  if (isReference) checkOptionNames(from, FROM_NAMES, 'feed.read', 'from.');
+  for (const name of ['to', 'limit'] as const) {
+    if (options[name] !== Infinity) optional(name, options[name], 0, Number.MAX_SAFE_INTEGER);
+  }
+  checkFollow(options);
+  checkFilter(options);
+  checkSignal(options.signal);
+  const { onTrimmed = 'skip' } = options;
+  if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");
+  checkFunction('skipped', options.skipped);
+}

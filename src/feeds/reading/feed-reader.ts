@@ -1,0 +1,221 @@
+/** Reads a feed, window by window: the records that the entries of its index point at, as far as they still exist. */
+import { READ_COST } from '../../base/loop-share.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { checkOffset, outOfRange } from '../../errors/offset-checks.ts';
+import { checkReadable } from '../../read/cursor.ts';
+import { BatchIterator } from '../../read/batch-iterator.ts';
+import type { Halt } from '../../read/halt.ts';
+import { LostObjects } from '../../read/lost-objects.ts';
+import { isOutage } from '../../object/retry.ts';
+import { Patience } from '../../read/outages.ts';
+import { type Steps, stepsOf } from '../../read/steps.ts';
+import { ReadFilter } from '../../read/read-filter.ts';
+import { indexNameOf } from '../../record/feed-definition.ts';
+import type { StreamContext } from '../../stream/context.ts';
+import { interruptAtEnd } from '../../stream/stream-reader.ts';
+import type { FeedIndex, IndexWatch } from '../index/feed-index.ts';
+import { FeedWindow } from '../skip-removed/feed-window.ts';
+import { HeldRecords } from './held-records.ts';
+import { MissedRecords, type ToldFeed } from '../skip-removed/missed-records.ts';
+import type { FeedReadOptions } from '../read-options.ts';
+import { WindowLosses } from '../skip-removed/window-losses.ts';
+import { WindowPlan } from './window-plan.ts';
+import { WindowSize } from './window-size.ts';
+import type { Spill } from '../spill/spill.ts';
+
+/** What handing out a record costs besides its bytes, as `READ_COST`. */
+const RECORD_COST = 128;
+/** The same for planning a slot. */
+const SLOT_COST = 4;
+
+export interface ReadFeed extends ToldFeed {
+  readonly index: FeedIndex;
+  readonly spill: Spill;
+  /** Throws once the store is closed or the feed deleted. */
+  check(): void;
+  /** Throws `error` as users should see it. */
+  fail(error: unknown): never;
+  storedPosition(reference: string): Promise<number | undefined>;
+  /** Told that the reader is given records up to `nextPosition`. */
+  reached(nextPosition: number): void;
+  /** Whether a filtered reading that has spent `passedBytes` on other records ends early, at `position`. */
+  readonly givesUp?: ((position: number, passedBytes: number) => boolean) | undefined;
+}
+
+/** Each window that it yields is a batch, which the reader must take before it asks for the next. */
+export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedReadOptions): BatchIterator<FeedWindow> {
+  const { from = 'first', to = Infinity, limit = Infinity, follow = false, onCaughtUp, signal } = options;
+  const missed = MissedRecords.of(context, feed, options);
+  const settings = { from, to, limit, follow, onCaughtUp, signal, filter: ReadFilter.of(options) };
+  const read = (halt: Halt): Steps<FeedWindow> =>
+    stepsOf(new FeedCursor(context, feed, settings, halt, missed).batches());
+  // The cursor applies the limit, because a batch may end early.
+  return new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal);
+}
+
+type Optional = 'onCaughtUp' | 'signal';
+type Settings = Required<Pick<FeedReadOptions, 'from' | 'to' | 'limit' | 'follow'>> & {
+  readonly [Name in Optional]: FeedReadOptions[Name];
+} & { readonly filter: ReadFilter | undefined };
+
+class FeedCursor {
+  readonly #context: StreamContext;
+  readonly #feed: ReadFeed;
+  readonly #settings: Settings;
+  readonly #halt: Halt;
+  readonly #missed: MissedRecords | undefined;
+  readonly #size: WindowSize;
+  readonly #names = new Map<number, string>();
+  #position = 0;
+  #left: number;
+  /** Spent on records that the filter has passed over. */
+  #passedBytes = 0;
+  #hasGivenUp = false;
+  /** Whether `onCaughtUp` was called since the last record or gap. */
+  #hasToldCaughtUp = false;
+  #watch: IndexWatch | undefined;
+
+  constructor(context: StreamContext, feed: ReadFeed, settings: Settings, halt: Halt, missed?: MissedRecords) {
+    this.#context = context;
+    this.#feed = feed;
+    this.#settings = settings;
+    this.#halt = halt;
+    this.#missed = missed;
+    this.#left = settings.limit;
+    this.#size = new WindowSize(settings.limit);
+  }
+
+  async *batches(): AsyncGenerator<FeedWindow> {
+    const { from, to, follow, signal } = this.#settings;
+    const forget = follow ? interruptAtEnd(this.#context.closing, signal, this.#halt) : undefined;
+    try {
+      // After an outage, the end would lie behind the records that were committed meanwhile.
+      this.#position = await this.#persist(() => this.#start(), follow && from !== 'next');
+      while (this.#left > 0 && this.#position < to && !this.#hasGivenUp) {
+        const end = await this.#persist(() => this.#lookForEnd());
+        const hasMore = this.#position < end;
+        if (hasMore) yield* this.#serveWindow(end);
+        else if (!follow) return;
+        if (this.#position >= end) await this.#tellCaughtUp();
+        if (!hasMore) await this.#halt.follower.sleep();
+      }
+    } catch (error) {
+      this.#feed.fail(error);
+    } finally {
+      this.#missed?.announce();
+      this.#watch?.close();
+      forget?.();
+    }
+  }
+
+  /** It releases the window in no `finally`: a reading that was interrupted still hands out the rest of its batch. */
+  async *#serveWindow(feedEnd: number): AsyncGenerator<FeedWindow, void> {
+    const { loopShare } = this.#context;
+    const window = await this.#load(feedEnd);
+    const { plan, held } = window;
+    let records = 0;
+    await loopShare.pause(READ_COST + SLOT_COST * plan.slots);
+    while (window.slot < held.end && (await this.#persist(() => window.prepare(this.#left)))) {
+      this.#feed.reached(plan.nextPosition);
+      this.#hasToldCaughtUp = false;
+      if (this.#missed?.admits(window.slot) !== false) yield window;
+      this.#missed?.check();
+      records += window.taken;
+      this.#left -= window.taken;
+      if (this.#left === 0) {
+        window.release();
+        return;
+      }
+      await loopShare.pause(window.taken * (RECORD_COST + held.meanBytes));
+    }
+    this.#size.passed(window, records);
+    this.#missed?.leave(window.slot);
+    this.#position = plan.positionOf(window.slot);
+    window.release();
+    if (this.#halt.isSet) return;
+    if (this.#position < Math.min(feedEnd, this.#settings.to) && !this.#givesUp(window)) return;
+    if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;
+  }
+
+  #givesUp({ plan, held }: FeedWindow): boolean {
+    if (this.#settings.filter === undefined) return false;
+    this.#passedBytes += held.passedBytes + SLOT_COST * plan.slots;
+    this.#hasGivenUp = this.#feed.givesUp?.(this.#position, this.#passedBytes) === true;
+    return this.#hasGivenUp;
+  }
+
+  async #start(): Promise<number> {
+    const { from } = this.#settings;
+    const { index } = this.#feed;
+    if (from === 'next') return index.end();
+    if (typeof from !== 'number') {
+      const stored = from === 'first' ? undefined : await this.#feed.storedPosition(from.reference);
+      if (stored === undefined) await this.#missed?.beginAtOldest(this.#feed, await index.end());
+      return (stored ?? -1) + 1;
+    }
+    checkOffset(from, 'position');
+    const end = from === 0 ? 0 : await index.end();
+    // Asked for a position that it has yet to replay, a standby reports an outage.
+    if (from <= end || (await index.pages(from, 1)).nextPosition > from) return from;
+    throw outOfRange(indexNameOf(this.#feed.name), from, end);
+  }
+
+  async #load(feedEnd: number): Promise<FeedWindow> {
+    const context = this.#context;
+    for (;;) {
+      const limits = this.#size.limits(this.#left);
+      let window: FeedWindow | undefined;
+      try {
+        return await this.#persist(async () => {
+          window = undefined;
+          const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
+          const entries = await plan.fill(this.#feed.index, this.#check);
+          window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits, this.#settings.filter), feedEnd);
+          await window.load(this.#feed.spill, this.#names, this.#check);
+          const isLast = (): boolean => window?.satisfies(this.#left, this.#settings.to) === true;
+          await this.#missed?.enter(new WindowLosses(plan, entries), this.#position, isLast);
+          window.missed = this.#missed;
+          return window;
+        });
+      } catch (error) {
+        if (window === undefined || !isMillraceError(error) || isOutage(error) || !this.#size.narrow(window))
+          throw error;
+      }
+    }
+  }
+
+  #lookForEnd(): Promise<number> {
+    const { index } = this.#feed;
+    const { follower } = this.#halt;
+    if (this.#settings.follow) this.#watch ??= index.watch(() => follower.wake());
+    follower.look();
+    return (this.#watch ?? index).end(this.#position);
+  }
+
+  #tellCaughtUp(): unknown {
+    const { onCaughtUp } = this.#settings;
+    if (onCaughtUp === undefined || this.#hasToldCaughtUp) return undefined;
+    this.#check();
+    this.#hasToldCaughtUp = true;
+    return onCaughtUp();
+  }
+
+  /** Repeats `step` when an object was replaced and, for a follower, through outages. */
+  async #persist<Result>(step: () => Promise<Result>, waits: boolean = this.#settings.follow): Promise<Result> {
+    const lostObjects = new LostObjects(this.#context.coordinator);
+    const patience = new Patience(this.#context.outages, waits, this.#halt);
+    for (;;) {
+      try {
+        this.#check();
+        return await step();
+      } catch (error) {
+        await lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
+      }
+    }
+  }
+
+  readonly #check = (): void => {
+    checkReadable(this.#context, this.#settings.signal, this.#halt);
+    this.#feed.check();
+  };
+}

@@ -1,0 +1,235 @@
+/**
+ * The records of a window by slot, copied out of their frames and kept outside the heap. They arrive in any order.
+ * When there are too many, the window ends earlier.
+ *
+ * A large window lives long enough to reach the old generation, where only a full collection would free it. So its
+ * slabs serve the next window too, and a record is handed out as a copy.
+ */
+import { markAsUntransferable } from 'node:worker_threads';
+import { bufferOver } from '../../base/buffer-over.ts';
+import { copyShort } from '../../base/bytes.ts';
+import { releaseIfWorthIt } from '../../base/release-memory.ts';
+import type { ReadFilter } from '../../read/read-filter.ts';
+import { ABSENT } from '../../record/frame-format.ts';
+import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../../record/header-format.ts';
+import { NO_HEADERS, readHeaders } from '../../record/header-format.ts';
+import { contentBytes, type RecordContent } from '../../record/record-walk.ts';
+import type { FeedRecord } from '../read-options.ts';
+
+/** A row is these fields, the key field and the value. */
+const ROW = { offset: 0, timestamp: 8, epoch: 16, strand: 20, keyWord: 24, valueBytes: 28, content: 32 } as const;
+const SLAB_BITS = 17;
+const SLAB_BYTES: number = 2 ** SLAB_BITS;
+/** Of the copies that share their memory. A record that the application keeps retains all of it. */
+const COPIES_BYTES: number = 2 ** 16;
+/** Up to here a loop copies faster than two views can be made. */
+const LOOP_BYTES_MAX = 256;
+
+/** A class, because V8 would learn from the lasting slabs to make all of one literal in the old generation. */
+class Slab {
+  readonly memory: ArrayBuffer;
+  readonly view: DataView;
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: number) {
+    this.memory = new ArrayBuffer(bytes);
+    this.view = new DataView(this.memory);
+    this.bytes = new Uint8Array(this.memory);
+  }
+}
+
+/** Slab 0, so that no row has the address 0. */
+const NO_SLAB: Slab = new Slab(0);
+/** Free slabs by their size. Held weakly: reused while readers catch up, collected after that. */
+const spares = new Map<number, WeakRef<Slab>[]>();
+
+export interface WindowLimits {
+  readonly slots: number;
+  readonly bytes: number;
+  /** That the reader still wants. */
+  readonly records: number;
+}
+
+export class HeldRecords {
+  /** Slots from here on are left to the next window. */
+  end: number;
+  bytes: number = 0;
+  /** What the records that the filter has left out would have taken. */
+  passedBytes: number = 0;
+  readonly filter: ReadFilter | undefined;
+  #count = 0;
+  readonly #limits: WindowLimits;
+  readonly #addresses: Uint32Array;
+  #slabs: Slab[] = [NO_SLAB];
+  /** Of the last slab. */
+  #used = 0;
+  #capacity = 0;
+  /** Where the next records are copied to, and how much of it is left. */
+  #copies: Slab = NO_SLAB;
+  #copiesLeft = 0;
+
+  constructor(slots: number, limits: WindowLimits, filter?: ReadFilter) {
+    this.filter = filter;
+    this.end = slots;
+    this.#limits = limits;
+    this.#addresses = new Uint32Array(slots);
+  }
+
+  /** What a record takes, and at least 1. */
+  get meanBytes(): number {
+    return Math.max(1, this.bytes / Math.max(1, this.#count));
+  }
+
+  add(slot: number, strand: number, offset: number, epoch: number, source: DataView, place: RecordContent): void {
+    // After a flush, segments repeat what memory had. Counted twice, records would take more slabs than have addresses.
+    if (this.#addresses[slot] !== 0) return;
+    const bytes = contentBytes(place);
+    if (this.filter?.admits(source, place) === false) {
+      this.passedBytes += ROW.content + bytes;
+      return;
+    }
+    const at = this.#allocate(slot, ROW.content + bytes);
+    const slab = this.#slab(slot);
+    slab.setFloat64(at + ROW.offset, offset, true);
+    slab.setFloat64(at + ROW.timestamp, place.timestamp, true);
+    slab.setUint32(at + ROW.epoch, epoch, true);
+    slab.setUint32(at + ROW.strand, strand, true);
+    slab.setUint32(at + ROW.keyWord, place.keyWord, true);
+    slab.setInt32(at + ROW.valueBytes, place.valueBytes, true);
+    copy(source, place.contentAt, this.#slabOf(slot), at + ROW.content, bytes);
+    if (this.bytes > this.#limits.bytes || this.#count > 2 * this.#limits.records) this.#shorten();
+  }
+
+  /** The first slot from `from` on that has a record, or else `end`. */
+  next(from: number): number {
+    let slot = from;
+    while (slot < this.end && this.#addresses[slot] === 0) slot += 1;
+    return slot;
+  }
+
+  strand(slot: number): number {
+    return this.#slab(slot).getUint32(this.#at(slot) + ROW.strand, true);
+  }
+
+  offset(slot: number): number {
+    return this.#slab(slot).getFloat64(this.#at(slot) + ROW.offset, true);
+  }
+
+  hasKeyField(slot: number): boolean {
+    return this.#slab(slot).getUint32(this.#at(slot) + ROW.keyWord, true) !== ABSENT;
+  }
+
+  record(slot: number, position: number, stream: string): FeedRecord {
+    const slab = this.#slab(slot);
+    const at = this.#at(slot);
+    const keyWord = slab.getUint32(at + ROW.keyWord, true);
+    const valueBytes = slab.getInt32(at + ROW.valueBytes, true);
+    const content = this.#copyOut(slab, at + ROW.content, keyFieldBytes(keyWord) + Math.max(0, valueBytes));
+    const { memory, view } = this.#copies;
+    const hasHeaders = headerCount(keyWord) > 0;
+    const keyBytes = hasHeaders ? innerKeyBytes(view, content) : keyWord === ABSENT ? -1 : keyWord;
+    return {
+      position,
+      stream,
+      offset: slab.getFloat64(at + ROW.offset, true),
+      timestamp: slab.getFloat64(at + ROW.timestamp, true),
+      key: keyBytes < 0 ? null : bufferOver(memory, hasHeaders ? content + KEY_PREFIX_BYTES : content, keyBytes),
+      value: valueBytes < 0 ? null : bufferOver(memory, content + keyFieldBytes(keyWord), valueBytes),
+      headers: hasHeaders ? readHeaders(view, content, keyWord) : NO_HEADERS,
+      epoch: slab.getUint32(at + ROW.epoch, true),
+    };
+  }
+
+  /** Lets other windows have the memory. No record may be asked for or added afterwards. */
+  release(): void {
+    giveUp(this.#slabs);
+    releaseIfWorthIt(this.#addresses);
+    this.#slabs = [];
+    this.#copies = NO_SLAB;
+    this.end = 0;
+  }
+
+  /** Returns where the copy begins in `#copies`. */
+  #copyOut(slab: DataView, from: number, bytes: number): number {
+    // Not even an empty record gets the memory of `NO_SLAB`, which its reader could detach.
+    const room = Math.max(1, bytes);
+    if (room > this.#copiesLeft) {
+      this.#copiesLeft = room * Math.max(1, Math.floor(Math.min(COPIES_BYTES, this.bytes) / room));
+      this.#copies = new Slab(this.#copiesLeft);
+      markAsUntransferable(this.#copies.memory);
+    }
+    const at = this.#copies.bytes.length - this.#copiesLeft;
+    this.#copiesLeft -= bytes;
+    copy(slab, from, this.#copies, at, bytes);
+    return at;
+  }
+
+  #slab(slot: number, slabs: readonly Slab[] = this.#slabs): DataView {
+    return this.#slabOf(slot, slabs).view;
+  }
+
+  #slabOf(slot: number, slabs: readonly Slab[] = this.#slabs): Slab {
+    return slabs[(this.#addresses[slot] as number) >>> SLAB_BITS] as Slab;
+  }
+
+  #at(slot: number): number {
+    return (this.#addresses[slot] as number) & (SLAB_BYTES - 1);
+  }
+
+  #allocate(slot: number, bytes: number): number {
+    if (this.#used + bytes > this.#capacity) {
+      // Room for the remaining slots, if their records are like this one.
+      const slab = slabFor(bytes * Math.max(1, Math.min(this.end - this.#count, Math.floor(SLAB_BYTES / bytes))));
+      // A larger slab has one row, because an address has only so many bits for its place.
+      this.#capacity = Math.min(slab.bytes.length, SLAB_BYTES);
+      this.#used = 0;
+      this.#slabs.push(slab);
+      this.bytes += slab.bytes.length;
+    }
+    const at = this.#used;
+    this.#addresses[slot] = (this.#slabs.length - 1) * SLAB_BYTES + at;
+    this.#used += bytes;
+    this.#count += 1;
+    return at;
+  }
+
+  /** Keeps the first records, at least one, in half the memory. */
+  #shorten(): void {
+    const slabs = this.#slabs;
+    this.#slabs = [NO_SLAB];
+    this.bytes = this.#count = this.#used = this.#capacity = 0;
+    for (let slot = this.next(0); slot < this.end; slot = this.next(slot + 1)) {
+      const slab = this.#slab(slot, slabs);
+      const from = this.#at(slot);
+      const keyBytes = keyFieldBytes(slab.getUint32(from + ROW.keyWord, true));
+      const bytes = ROW.content + keyBytes + Math.max(0, slab.getInt32(from + ROW.valueBytes, true));
+      const at = this.#allocate(slot, bytes);
+      copy(slab, from, this.#slabOf(slot), at, bytes);
+      if (2 * this.bytes >= this.#limits.bytes || this.#count === this.#limits.records) this.end = slot + 1;
+    }
+    giveUp(slabs);
+  }
+}
+
+/** One of over half the usual size is rounded up to a power of two, so that it can be used again. */
+function slabFor(bytes: number): Slab {
+  if (2 * bytes <= SLAB_BYTES) return new Slab(bytes);
+  const size = 2 ** Math.ceil(Math.log2(bytes));
+  const free = spares.get(size) ?? [];
+  let slab: Slab | undefined;
+  while (slab === undefined && free.length > 0) slab = free.pop()?.deref();
+  return slab ?? new Slab(size);
+}
+
+function giveUp(slabs: readonly Slab[]): void {
+  for (const slab of slabs) {
+    const size = slab.bytes.length;
+    if (size < SLAB_BYTES) continue;
+    spares.getOrInsert(size, []).push(new WeakRef(slab));
+  }
+}
+
+function copy(source: DataView, from: number, target: Slab, to: number, bytes: number): void {
+  if (bytes <= LOOP_BYTES_MAX) copyShort(source, from, bytes, target.view, to);
+  else target.bytes.set(new Uint8Array(source.buffer, source.byteOffset + from, bytes), to);
+}

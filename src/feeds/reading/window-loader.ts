@@ -1,0 +1,174 @@
+/**
+ * Collects the records of a window, stream by stream. Memory comes first: what a flush has taken from there is in the
+ * coordinator's later answer.
+ */
+import { readUint64, viewOf } from '../../base/bytes.ts';
+import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
+import type { FoundRuns } from '../../coordinator/coordinator.ts';
+import { originOf } from '../../read/fetch.ts';
+import { isUnwanted, type RunPart } from '../../read/plan.ts';
+import { type ChunkTaker, ScatteredChunks } from './scattered-chunks.ts';
+import type { RecordTaker } from '../spill/spill-rows.ts';
+import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../record/frame-format.ts';
+import { type FrameHeader, readFrameHeader, walkFrames } from '../../record/frame-reader.ts';
+import { segmentFramesCorrupt } from '../../record/record-batch.ts';
+import { walkRecords } from '../../record/record-walk.ts';
+import { lazyChunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
+import type { StreamContext } from '../../stream/context.ts';
+import type { HeldRecords } from './held-records.ts';
+import { locate, looksOf } from './strand-lookups.ts';
+import type { Strand } from './strand.ts';
+import type { Spill } from '../spill/spill.ts';
+
+/** In the answer to one lookup. */
+const ANSWER_RUNS_MAX = 4_096;
+/** Runs that are gathered before they are read. */
+const PARTS_MAX: number = 2 ** 15;
+/** Of one stream, taken from memory without a pause. */
+const OFFSETS_AT_ONCE = 2_048;
+
+type Corrupt = ReturnType<typeof segmentFramesCorrupt>;
+const MEMORY_CORRUPT: Corrupt = segmentFramesCorrupt({ name: 'the memtable', baseOffset: 0 });
+
+interface Wanted {
+  readonly strand: Strand;
+  readonly from: number;
+  readonly to: number;
+}
+
+type Part = Wanted & RunPart;
+
+export class WindowLoader implements ChunkTaker<Part> {
+  readonly check: () => void;
+  readonly #context: StreamContext;
+  readonly #held: HeldRecords;
+  readonly #chunks: ScatteredChunks<Part>;
+  readonly #slicer = new Slicer();
+
+  constructor(context: StreamContext, spill: Spill, held: HeldRecords, check: () => void) {
+    this.check = check;
+    this.#context = context;
+    this.#held = held;
+    const source = { segments: context.segments, spill, objectSize: (key: string) => context.objectSize(key) };
+    this.#chunks = new ScatteredChunks<Part>(source, this);
+  }
+
+  /** Returns the strands that are still in the window. */
+  async load(all: readonly Strand[]): Promise<Strand[]> {
+    const isInside = (strand: Strand): boolean => strand.firstSlot(0, Infinity) < this.#held.end;
+    await inSlices(this.#takeUnflushed(all), this.#slicer);
+    // Also those that memory has answered: only the coordinator knows every removal.
+    let pending = all.filter(isInside);
+    for (let maxRuns = 2; pending.length > 0; maxRuns = Math.min(4 * maxRuns, ANSWER_RUNS_MAX)) {
+      const count = ANSWER_RUNS_MAX / maxRuns;
+      for (let at = 0; at < pending.length; at += count) await this.#locate(pending.slice(at, at + count), maxRuns);
+      pending = pending.filter((strand) => strand.firstSlot(strand.from, strand.to) < this.#held.end);
+    }
+    if (this.#chunks.size > 0) await this.#chunks.read();
+    return all.filter(isInside);
+  }
+
+  wants(wanted: Wanted, from: number, to: number): boolean {
+    return wanted.strand.firstSlot(Math.max(from, wanted.from), Math.min(to, wanted.to)) < this.#held.end;
+  }
+
+  /** Decompresses the chunk only as far as it is wanted. */
+  take(part: Part, chunk: StoredChunk): void {
+    const { bytes, reach } = lazyChunkBody(chunk);
+    const view = viewOf(bytes);
+    const corrupt = segmentFramesCorrupt(originOf(chunk));
+    const { frameBase } = chunk.header;
+    const start = passFrames(view, bytes.length, part.from - frameBase, reach);
+    walkFrames(view, start, bytes.length, corrupt, (header, at) => {
+      reach(at + header.frameBytes + FRAME_HEADER_BYTES);
+      return this.#takeFrame(part, view, at, header, frameBase, corrupt);
+    });
+  }
+
+  recordTaker({ strand, from, to }: Part): RecordTaker {
+    return (offset, epoch, view, content) => {
+      if (offset < from || offset >= to || epoch > strand.epoch) return;
+      const slot = strand.firstSlot(offset, offset + 1);
+      if (slot < this.#held.end) this.#held.add(slot, strand.index, offset, epoch, view, content);
+    };
+  }
+
+  /** Leaves each strand with the offsets that memory did not have, as after a flush during a pause. */
+  *#takeUnflushed(strands: readonly Strand[]): Sliced<void> {
+    const { tail, removals } = this.#context;
+    for (const strand of strands) {
+      const { streamId, to } = strand;
+      strand.trimsSeen = removals.trims.now();
+      strand.looksSeen = looksOf(this.#context);
+      strand.to = strand.from;
+      for (let from = strand.from; strand.firstSlot(from, to) < this.#held.end;) {
+        const first = tail.unflushed.firstOffset(streamId) ?? Infinity;
+        if (first > from) from = strand.to = Math.min(first, to);
+        if (from === to) break;
+        const wanted = { strand, from, to: Math.min(to, from + OFFSETS_AT_ONCE) };
+        let work = 1;
+        this.check();
+        tail.unflushed.visit(streamId, from, wanted.to, (view, at) => {
+          const header = readFrameHeader(view, at);
+          work += header.frameBytes / 512;
+          return this.#takeFrame(wanted, view, at, header, 0, MEMORY_CORRUPT);
+        });
+        from = strand.nextOffset(wanted.to);
+        yield work;
+      }
+    }
+  }
+
+  /** Returns whether later frames may be wanted. */
+  #takeFrame(wanted: Wanted, view: DataView, at: number, header: FrameHeader, base: number, corrupt: Corrupt): boolean {
+    const { strand, from, to } = wanted;
+    const first = base + header.firstOffset;
+    const end = first + header.offsetSpan;
+    if (end <= from || header.recordCount === 0 || header.epoch > strand.epoch) return true;
+    const held = this.#held;
+    walkRecords(view, at, header, corrupt, (place) => {
+      const offset = first + place.delta;
+      if (offset < from || offset >= to) return offset < to;
+      const slot = strand.firstSlot(offset, offset + 1);
+      if (slot < held.end) held.add(slot, strand.index, offset, header.epoch, view, place);
+      return true;
+    });
+    return strand.firstSlot(end, to) < held.end;
+  }
+
+  async #locate(strands: readonly Strand[], maxRuns: number): Promise<void> {
+    this.check();
+    const answers = await locate(this.#context, strands, maxRuns);
+    for (const [at, strand] of strands.entries()) {
+      const answer = answers[at];
+      strand.from = typeof answer === 'object' ? this.#addRuns(strand, answer) : Infinity;
+    }
+    await this.#slicer.spend(strands.length * maxRuns);
+    if (this.#chunks.size >= PARTS_MAX) await this.#chunks.read();
+  }
+
+  /** Returns the offset to ask for next. */
+  #addRuns(strand: Strand, { runs, firstOffset, nextOffset, epoch }: FoundRuns): number {
+    const end = Math.min(strand.to, nextOffset, this.#context.tail.unflushed.voidFrom(strand.streamId, epoch));
+    let from = strand.nextOffset(Math.max(strand.from, firstOffset));
+    for (const run of runs) {
+      const to = Math.min(run.endOffset, end);
+      if (to <= from) continue;
+      if (!isUnwanted(run, this.#held.filter)) this.#chunks.add({ strand, run, from, to });
+      from = strand.nextOffset(to);
+    }
+    return from < end && runs.length > 0 ? from : Infinity;
+  }
+}
+
+/** Where the first frame lies that reaches `offset`, is the last, or has a length for `walkFrames` to refuse. */
+function passFrames(view: DataView, end: number, offset: number, reach: (end: number) => void): number {
+  for (let at = 0; ;) {
+    reach(at + FRAME_HEADER_BYTES);
+    if (at + FRAME_HEADER_BYTES > end) return at;
+    const bytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
+    const next = readUint64(view, at + FRAME_FIELD.firstOffset) + view.getUint32(at + FRAME_FIELD.offsetSpan, true);
+    if (!(next <= offset) || bytes < FRAME_HEADER_BYTES || at + bytes >= end) return at;
+    at += bytes;
+  }
+}

@@ -1,0 +1,60 @@
+/** Finds the positions of a window whose records retention, a trim or a deletion has taken. */
+import type { EarlierLosses } from './earlier-losses.ts';
+import type { SlotEntries, Strand } from '../reading/strand.ts';
+import type { WindowPlan } from '../reading/window-plan.ts';
+
+/** Told of the lost positions [`from`, `to`), which may be none. One that `isExpiry` held a tombstone. */
+export type Lose = (from: number, to: number, isExpiry?: boolean) => void;
+
+export class WindowLosses {
+  readonly #plan: WindowPlan;
+  readonly #entries: SlotEntries;
+  /** The first slot, and the first place in the plan's `holes`, that the reader has not passed. */
+  #slot = 0;
+  #hole = 0;
+  /** The reader has missed nothing below the position `end` and a strand's log start, or in holes below `holesTo`. */
+  #earlier = { end: 0, logStarts: [] as number[], holesTo: 0 };
+
+  constructor(plan: WindowPlan, entries: SlotEntries) {
+    this.#plan = plan;
+    this.#entries = entries;
+  }
+
+  /** The strands in which a tombstone may have expired. */
+  get thinned(): Strand[] {
+    return this.#plan.strands.filter(({ hasGaps }) => hasGaps);
+  }
+
+  /** For a window that was just loaded. */
+  async leaveOut(earlier: EarlierLosses, hasDelivered: boolean): Promise<void> {
+    const { strands, holes } = this.#plan;
+    const logStarts = strands.map((strand) => earlier.logStartOf(strand, hasDelivered));
+    const holesTo = holes.length === 0 ? 0 : await earlier.unchangedTo(holes[1] as number);
+    this.#earlier = { end: earlier.end, logStarts, holesTo };
+  }
+
+  /** The reader has passed over all slots between that of the last call and this one. */
+  passTo(slot: number, lose: Lose): void {
+    const { holes } = this.#plan;
+    for (let at = this.#hole; at < holes.length && (holes[at] as number) <= slot; this.#hole = at += 3) {
+      lose(Math.max(holes[at + 1] as number, this.#earlier.holesTo), holes[at + 2] as number);
+    }
+    while (this.#slot < slot) this.#passEntry(slot, lose);
+    this.#slot = slot + 1;
+  }
+
+  #passEntry(endSlot: number, lose: Lose): void {
+    const { strand, offset, count } = this.#entries.from(this.#slot);
+    const { logStart, expired } = this.#plan.strands[strand] as Strand;
+    const { end, logStarts } = this.#earlier;
+    const passed = Math.min(count, endSlot - this.#slot);
+    const position = this.#plan.positionOf(this.#slot);
+    const lostEarlier = Math.max(0, Math.min((logStarts[strand] ?? 0) - offset, end - position));
+    lose(position + lostEarlier, position + Math.min(passed, logStart - offset));
+    for (const marked of expired) {
+      const at = marked - offset;
+      if (at >= 0 && at < passed && marked >= logStart) lose(position + at, position + at + 1, true);
+    }
+    this.#slot += passed;
+  }
+}

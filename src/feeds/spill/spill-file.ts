@@ -1,0 +1,115 @@
+/**
+ * Bytes that are appended once and read in small ranges. The newest stay in memory, and the rest go to a nameless
+ * temporary file. Its key exists only in memory, so the file holds no record that a deletion deadline would have to
+ * erase. Callers check what they read.
+ */
+import type { Cipheriv, KeyObject } from 'node:crypto';
+import { crypto } from '../../base/built-ins.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { FileHandle } from '../../base/file-system.ts';
+import { createNameless, type SpillPlace } from '../../base/nameless-file.ts';
+import { youngBuffers } from '../../base/garbage-limit.ts';
+import { MIB } from '../../limits/limits.ts';
+import { BlockingReads } from '../../object/blocking-reads.ts';
+
+const WRITE_BYTES: number = MIB;
+const CIPHER_BLOCK_BYTES = 16;
+
+interface Unwritten {
+  readonly position: number;
+  readonly bytes: Uint8Array;
+}
+
+export class SpillFile {
+  size: number = 0;
+  /** Resolves when the writes so far have ended. Whoever appends waits for it, which bounds the memory. */
+  written: Promise<void> = Promise.resolve();
+  readonly #place: SpillPlace;
+  readonly #clock: Clock;
+  readonly #failed: (error: unknown) => void;
+  readonly #blocking = new BlockingReads();
+  readonly #reads = new Set<Promise<unknown>>();
+  readonly #counter = Buffer.alloc(CIPHER_BLOCK_BYTES);
+  /** Ascending. The last is being filled. */
+  readonly #unwritten: Unwritten[] = [];
+  #key: KeyObject | undefined;
+  #file: FileHandle | undefined;
+  #isClosed = false;
+
+  /** `failed` must close it. */
+  constructor(place: SpillPlace, clock: Clock, failed: (error: unknown) => void) {
+    this.#place = place;
+    this.#clock = clock;
+    this.#failed = failed;
+  }
+
+  /** Returns the position of the copy. */
+  append(bytes: Uint8Array): number {
+    const position = this.size;
+    let last = this.#unwritten.at(-1);
+    if (last === undefined || position + bytes.length > last.position + last.bytes.length) {
+      if (last !== undefined) this.written = this.written.then(() => this.#writeUpTo(position)).catch(this.#failed);
+      last = { position, bytes: Buffer.allocUnsafeSlow(Math.max(WRITE_BYTES, bytes.length)) };
+      this.#unwritten.push(last);
+    }
+    last.bytes.set(bytes, position - last.position);
+    this.size += bytes.length;
+    youngBuffers?.spent(bytes.length);
+    return position;
+  }
+
+  /** A range within one append; `undefined` once the file is closed. */
+  async read(position: number, length: number): Promise<Uint8Array | undefined> {
+    const held = this.#unwritten.findLast((each) => each.position <= position);
+    if (held !== undefined) return held.bytes.subarray(position - held.position, position - held.position + length);
+    const file = this.#file;
+    if (file === undefined || this.#isClosed) return undefined;
+    youngBuffers?.spent(length);
+    const lead = position % CIPHER_BLOCK_BYTES;
+    const bytes = Buffer.allocUnsafe(lead + length);
+    try {
+      let count: number;
+      if (this.#blocking.takes(length)) {
+        const start = this.#clock.monotonic();
+        count = file.readSync(bytes, lead, length, position);
+        this.#blocking.took(this.#clock.monotonic() - start);
+      } else {
+        const reading = file.read(bytes, lead, length, position);
+        this.#reads.add(reading);
+        count = await reading.finally(() => this.#reads.delete(reading));
+      }
+      if (count === length) return this.#cipherAt(position).update(bytes).subarray(lead);
+      this.#failed(`read ${count} of ${length} bytes`);
+    } catch (error) {
+      this.#failed(error);
+    }
+    return undefined;
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    // Otherwise a call that is under way could reach the next file with this descriptor.
+    await Promise.allSettled([this.written, ...this.#reads]);
+    await this.#file?.close().catch(() => undefined);
+  }
+
+  async #writeUpTo(end: number): Promise<void> {
+    if (this.#isClosed) return;
+    const { position, bytes } = this.#unwritten[0] as Unwritten;
+    const length = end - position;
+    const cipher = this.#cipherAt(position);
+    cipher.update(new Uint8Array(position % CIPHER_BLOCK_BYTES));
+    this.#file ??= createNameless(this.#place, 'feed', { syncs: false });
+    const count = await this.#file.write(cipher.update(bytes.subarray(0, length)), 0, length, position);
+    if (count === length) this.#unwritten.shift();
+    else this.#failed(`wrote ${count} of ${length} bytes`);
+  }
+
+  /** It starts at the cipher block that holds `position`, and also decrypts. */
+  #cipherAt(position: number): Cipheriv {
+    this.#key ??= crypto().createSecretKey(this.#place.random.bytes(CIPHER_BLOCK_BYTES));
+    this.#counter.writeUInt32BE(Math.floor(position / CIPHER_BLOCK_BYTES), CIPHER_BLOCK_BYTES - 4);
+    return crypto().createCipheriv('aes-128-ctr', this.#key, this.#counter);
+  }
+}
