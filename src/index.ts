@@ -28,7 +28,7 @@ export type { FoundRun, ObjectDescription, ObjectFilter, ObjectState } from './c
 export type { ObjectDeadline } from './coordinator/object-deadline.ts';
 export type { ObjectEntry } from './object/object-store.ts';
 export type { HeldRange, VerifyOptions, VerifyProblem, VerifyReport } from './store/maintenance/verify.ts';
-export type { ConsumerError, ConsumerOffset } from './tracking/consumers.ts';
+export type { ConsumerError, ConsumerOffset } from './stream/stream-offsets.ts';
 export type { Stream } from './stream/stream.ts';
 export type { StreamInfo } from './read/stream-info.ts';
 export type { LastIdOptions, Published, PublishedInput, PublishedLines, Publisher } from './tracking/publisher.ts';

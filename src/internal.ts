@@ -52,8 +52,8 @@ export {
   ownedOffset,
   trackingStreamOf,
 } from './offsets/offset-changes.ts';
-export type { ExternalPosition, PositionSource } from './store/stats/external-consumers.ts';
-export { LAG_SERIES_MAX } from './store/stats/lag-gauge.ts';
+export type { ExternalPosition, PositionSource } from './offsets/lag/external-consumers.ts';
+export { LAG_SERIES_MAX } from './offsets/lag/lag-gauge.ts';
 
 // What `millrace/consume` reads, and the streams in which it keeps its state.
 export { ConsumerSource } from './store/consumer-source.ts';

@@ -1,6 +1,6 @@
 /** The scenario with everything on, and with one measure after the other switched off. */
 import { MIB } from '../../src/limits/limits.ts';
-import { TRACKING_SETTINGS_DEFAULT } from '../../src/tracking/tracking-policy.ts';
+import { TRACKING_SETTINGS_DEFAULT } from '../../src/offsets/tracking-policy.ts';
 import type { ScenarioFacts } from './scenario.ts';
 import type { StoreSettings } from './simulated-store.ts';
 

@@ -6,8 +6,7 @@ import { checkOffset } from '../errors/offset-checks.ts';
 import { refuseOptions } from '../errors/option-names.ts';
 import { RecordIterator } from '../read/record-iterator.ts';
 import type { FeedDescription, FeedInfo } from '../record/feed-definition.ts';
-import type { ConsumerOffset } from '../tracking/consumers.ts';
-import { consumerOffsets } from '../tracking/consumers.ts';
+import type { ConsumerOffset } from '../stream/stream-offsets.ts';
 import type { StreamContext } from '../stream/context.ts';
 import type { Stream } from '../stream/stream.ts';
 import { type FeedBatch, FeedBatches } from './feed-batch.ts';
@@ -129,7 +128,7 @@ export class Feed {
   async offsets(): Promise<ConsumerOffset[]> {
     refuseOptions('offsets', arguments[0]);
     const { context, state } = this.#target.readParts();
-    const { consumers } = await consumerOffsets(context, state.streamId, context.trackers?.of(state)).catch(this.#fail);
+    const { consumers } = await context.offsets.stored(state).catch(this.#fail);
     const end = await this.#index.end().catch(this.#fail);
     const lags = new Map<number, number>();
     let next = -1;

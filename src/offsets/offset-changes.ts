@@ -2,7 +2,7 @@
 import { ADVICE } from '../errors/advice.ts';
 import { termsOf } from '../errors/feed-names.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import { runningConsumer } from '../tracking/offset-guards.ts';
+import { runningConsumer } from './consume/offset-guards.ts';
 import { checkReference } from '../tracking/reference.ts';
 import { belowStart, beyondLast, checkOffset } from '../errors/offset-checks.ts';
 import { Feed } from '../feeds/feed.ts';

@@ -7,7 +7,8 @@ import { CallOrder } from '../stream/call-order.ts';
 import type { ConsumerTies, StreamContext } from '../stream/context.ts';
 import type { StreamTail } from '../stream/tail.ts';
 import { Watcher } from '../read/watcher.ts';
-import type { ExitFlush } from '../tracking/exit-flush.ts';
+import type { ExitFlush } from '../offsets/exit-flush.ts';
+import { Offsets } from '../offsets/offsets.ts';
 import type { StoreParts } from './parts.ts';
 import { committedTail } from './tail/committed-tail.ts';
 import { followedTail } from './tail/followed-streams.ts';
@@ -36,8 +37,9 @@ export function streamContext(
   const { coordinator, segments, writer, followers, compression } = parts;
   const tail = tailOf(parts, removals, () => guards.trimming());
   const order = new CallOrder();
-  return {
+  const context: StreamContext = {
     order,
+    offsets: new Offsets(() => context),
     consumers,
     coordinator,
     segments,
@@ -75,6 +77,7 @@ export function streamContext(
       else compression.set(streamId, form);
     },
   };
+  return context;
 }
 
 /** The one place where a store's streams are given their mode. */

@@ -2,12 +2,12 @@
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
+import type { MillraceError } from '../errors/millrace-error.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/cursor.ts';
 import type { Lane } from '../append/lane.ts';
 import type { InfoSource, StreamInfo } from '../read/stream-info.ts';
-import type { ConsumerOffset } from '../tracking/consumers.ts';
-import type { OffsetGuards } from '../tracking/offset-guards.ts';
+import type { ConsumerOffset, StreamOffsets } from './stream-offsets.ts';
 import type { Trackers } from '../tracking/trackers.ts';
 import type { CallOrder } from './call-order.ts';
 import type { StreamTail } from './tail.ts';
@@ -18,7 +18,11 @@ export interface ConsumerTies {
   readonly areKnown: boolean;
   /** Of the sources that may have such consumers: those started here, and those of `findSources`. */
   readonly sourceIds: ReadonlySet<number>;
-  readonly guards: OffsetGuards;
+  /** The offsets that only a running consumer may store. See `OffsetGuards`. */
+  readonly guards: {
+    ignores(streamId: number, reference: string, offset: number): boolean;
+    refusal(streamId: number, reference: string, offset: number): MillraceError | undefined;
+  };
   /** Tells them of the offsets that others store under their names. See `ConsumerMoves`. */
   readonly moves: {
     note(sourceId: number, reference: string): Promise<void> | undefined;
@@ -48,6 +52,7 @@ export interface ConsumerTies {
 }
 
 export interface StreamContext extends BatchSource, InfoSource {
+  readonly offsets: StreamOffsets;
   readonly consumers: ConsumerTies;
   readonly clock: Clock;
   readonly timers: Timers;

@@ -13,5 +13,10 @@ export interface StoreStreams {
   stateOf(streamId: number): OpenStream | undefined;
   describe(name: string): Promise<StreamDescription | undefined>;
   hand<Taken>(name: string, options: OpenStreamOptions, take: (state: WritableStreamState) => Taken): Promise<Taken>;
+  recent(): Iterable<OpenStream>;
+  withUnflushedTracking(): number[];
+  trackerOf(stream: StreamDescription): Promise<StreamState['tracker']>;
+  delete(name: string, onlyId?: number): Promise<boolean>;
+  deleteEmptied(streams: readonly StreamDescription[], rule?: 'unwritten'): Promise<void>;
   deleteExactly(stream: StreamDescription): Promise<boolean>;
 }

@@ -2,7 +2,6 @@
 import type { PublisherClaim } from '../coordinator/coordinator.ts';
 import type { LocalBatch } from '../flush/local-batches.ts';
 import type { Mutable } from '../record/run-columns.ts';
-import type { BatchFilling } from './shared-batch-judge.ts';
 
 /**
  * Streams and offsets of the batches in one filling, unless it has only one. Each makes up to two runs, and the limit
@@ -28,7 +27,7 @@ export interface FillingNotes {
   readonly batches: readonly LocalBatch[];
 }
 
-export class SharedFilling implements BatchFilling {
+export class SharedFilling {
   readonly #seal: () => void;
   #claims = new Map<number, FillingClaim[]>();
   /** Those of each stream's last run, by reference. */
@@ -68,6 +67,7 @@ export class SharedFilling implements BatchFilling {
     this.#claims.getOrInsert(streamId, []).push(claim);
   }
 
+  /** Ends the filling unless it can take a batch with so many streams and offsets. */
   makeRoom(entries: number): void {
     if (this.#entries > 0 && this.#entries + entries > FILLING_ENTRIES_MAX) this.#seal();
   }

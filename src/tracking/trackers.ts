@@ -10,8 +10,7 @@ import type { Timers } from '../base/timers.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { StreamReferences } from './stream-references.ts';
-import type { TrackerStats } from './tracker.ts';
-import { type TrackingStats, TrackingTotals } from './tracking-totals.ts';
+import { type TrackerStats, type TrackingStats, TrackingTotals } from './tracking-totals.ts';
 
 export type { TrackingStats };
 

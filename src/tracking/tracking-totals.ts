@@ -1,7 +1,19 @@
 /** The statistics of all trackers, as running totals: asking for them costs the same however many streams are open. */
 import { lru } from '../base/lru.ts';
 import { STREAMS_LISTED } from '../limits/limits.ts';
-import type { TrackerStats } from './tracker.ts';
+
+export interface TrackerStats {
+  /** Milliseconds that the last delta gathered: what a crash could have lost. */
+  readonly interval: number;
+  /** Tracking as a share of the bytes written lately: 0 to 1. */
+  readonly share: number;
+  readonly references: number;
+  readonly publishers: number;
+  readonly deltas: number;
+  readonly snapshots: number;
+  /** Bytes of tracking that entered the log, and of snapshots. */
+  readonly bytes: number;
+}
 
 /** Of all streams together. */
 export interface TrackingStats {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ReadOptions, Store } from '../../src/index.ts';
-import { LogTrackers } from '../../src/tracking/log-trackers.ts';
+import { LogTrackers } from '../../src/offsets/wal/log-trackers.ts';
 import { openInThread, SINGLE_THREAD } from '../support/single-thread.ts';
 import { coded, collect, numbered, StoreFolder, texts } from '../support/test-store.ts';
 

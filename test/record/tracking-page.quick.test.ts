@@ -16,7 +16,7 @@ import {
   type TrackingEntry,
 } from '../../src/record/tracking-format.ts';
 import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
-import { TRACKING_SETTINGS_DEFAULT } from '../../src/tracking/tracking-policy.ts';
+import { TRACKING_SETTINGS_DEFAULT } from '../../src/offsets/tracking-policy.ts';
 import { FormatPage } from '../support/format-page.ts';
 
 const docs = new URL('../../docs/', import.meta.url);

@@ -56,7 +56,7 @@ test('a folder of the engine selects its own tests', () => {
   }
   assert.ok(addedBy('src/append/lane.ts').every((file) => /\/append\b/.test(file)));
   assert.deepEqual(addedBy('wasm/kernel/text/json.h'), addedBy('src/text/a.ts'));
-  assert.ok(addedBy('src/store/consumer-moves.ts').includes(testPath('consume/system/kill')));
+  assert.ok(addedBy('src/offsets/consume/consumer-moves.ts').includes(testPath('consume/system/kill')));
 });
 
 test('no system test of the engine or a product is beyond the reach of its source', () => {

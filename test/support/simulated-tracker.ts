@@ -5,8 +5,8 @@ import { trackingFrameBytes } from '../../src/record/tracking-frames.ts';
 import { TrackingState } from '../../src/record/tracking-state.ts';
 import type { WritableStreamState } from '../../src/append/frame-appender.ts';
 import type { TrackingSource } from '../../src/append/control-frames.ts';
-import { StreamTracker } from '../../src/tracking/tracker.ts';
-import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../src/tracking/tracking-policy.ts';
+import { StreamTracker } from '../../src/offsets/wal/tracker.ts';
+import { TRACKING_SETTINGS_DEFAULT, type TrackingSettings } from '../../src/offsets/tracking-policy.ts';
 import { newStream } from './stream-state.ts';
 
 /** A tracking frame in the log. */

@@ -6,6 +6,7 @@ import type { Room } from '../../compaction/plan/plan-share.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { isDiskFull } from '../../errors/write-failure.ts';
 import { MIB } from '../../limits/limits.ts';
+import type { Occasion, RepairHost } from '../../offsets/consume/consumer-states.ts';
 import { Retention, type RetentionParts } from '../../retention/retention.ts';
 import { Janitor, type JanitorParts } from './janitor.ts';
 import type { JournalMoves } from '../../feeds/index/journal-moves.ts';
@@ -16,17 +17,6 @@ const CATCH_UP_TIME = 5_000;
 const GIVE_UP_TIME = 1_000;
 /** What closing adds to the reserve on a roomy disk, where all processes may be too short for a round. */
 const RESERVE_STEP_BYTES: number = 4 * MIB;
-
-/** When the streams of consumers are repaired. */
-export type Occasion = 'opening' | 'round' | 'request';
-export type Edit = () => Promise<void>;
-
-export interface RepairHost {
-  /** Makes the change now, or has it made later. */
-  edit(change: Edit): Promise<void>;
-  /** For what concerns one consumer, and so must not stop the repair of the others. */
-  failed(error: unknown): void;
-}
 
 export interface UpkeepParts extends Omit<RetentionParts, 'trimming'>, Omit<JanitorParts, 'coordinator' | 'retention'> {
   readonly writer?: { readonly flush: { readonly grown: Set<number> }; onCommitted: () => void } | undefined;

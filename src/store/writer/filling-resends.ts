@@ -11,7 +11,7 @@ import { readFrameHeader } from '../../record/frame-reader.ts';
 import { RecordBatch } from '../../record/record-batch.ts';
 import { OriginalsSearch, type OriginalsSource, type Resent } from '../../tracking/originals.ts';
 import type { FillingClaim } from '../../tracking/shared-filling.ts';
-import type { SharedTrackers } from '../../tracking/shared-trackers.ts';
+import type { SharedTrackers } from '../../offsets/diskless/shared-trackers.ts';
 
 type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
 

@@ -1,7 +1,7 @@
 /** Bugs of `millrace/consume`. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const STATES = 'src/store/consumer-states.ts';
+const STATES = 'src/offsets/consume/consumer-states.ts';
 const POSTGRES = 'consume/system/postgres';
 const MODEL = test('consume/model', 'of a local store');
 
@@ -65,7 +65,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a handler moves the offset of its consumer',
-    file: 'src/tracking/offset-guards.ts',
+    file: 'src/offsets/consume/offset-guards.ts',
     source: 'return this.#find(streamId, reference, offset).length > 0;',
     replacement: 'return false;',
     breaks: 'every record is handled or becomes a dead letter',

@@ -75,12 +75,12 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'tracking cut with the runs it lies in',
-    file: 'src/tracking/tracker.ts',
+    file: 'src/offsets/wal/tracker.ts',
     source: `this.#unsnapshotted.wantSnapshot();\n    for (`,
     replacement: `for (`,
     breaks: 'a truncation leaves the offsets and publishing ids below it as they were',
     caughtBy: test(
-      'tracking/tracking',
+      'offsets/tracking',
       'a truncation leaves the consumers and publishers below it as they were, after a flush',
     ),
   },
@@ -91,7 +91,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     replacement: `cuts: new Map(),`,
     breaks: 'a truncation leaves the offsets and publishing ids below it as they were',
     caughtBy: test(
-      'tracking/tracking',
+      'offsets/tracking',
       'a truncation leaves the consumers and publishers below it as they were, after a kill in front of its flush',
     ),
   },

@@ -1,24 +1,9 @@
 /** Calls that name an offset of their stream, which earlier calls may be yet to append or to cut. */
 import { forgetStart, unlessCoded } from '../coordinator/expiry-markers.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
-import type { AffectsOffset } from './call-order.ts';
-import type { StreamContext } from './context.ts';
-import type { StreamState } from './tail.ts';
-
-/** Makes the call in its turn, and after the appends that wait for room if it names one of their records. */
-export function whenAssigned<T>(
-  context: StreamContext,
-  stream: StreamState,
-  offset: number,
-  call: () => Promise<T>,
-  affects?: AffectsOffset,
-): Promise<T> {
-  const inTurn = (): Promise<T> => {
-    const placed = context.tail.whenPlaced(stream, offset);
-    return placed === undefined ? call() : context.order.after(stream, placed, call, affects);
-  };
-  return context.order.run([stream], inTurn, { affects });
-}
+import type { StreamContext } from '../stream/context.ts';
+import type { StreamState } from '../stream/tail.ts';
+import { whenAssigned } from '../stream/when-assigned.ts';
 
 /** As `whenAssigned` for a consumer's offset, -1 to delete it. It passes the waiting calls that cannot affect it. */
 export function changeOffset<T>(

@@ -1,20 +1,11 @@
 /** Stores a consumer's offset. Only a step forward may be buffered, because a move must not be lost. */
-import { finishesWithin } from '../base/bounded-wait.ts';
 import { beyondLast } from '../errors/offset-checks.ts';
-import { runningConsumer } from '../tracking/offset-guards.ts';
+import { runningConsumer } from './consume/offset-guards.ts';
 import type { StreamReferences } from '../tracking/stream-references.ts';
-import type { StreamContext } from './context.ts';
+import type { StreamContext } from '../stream/context.ts';
 import { changeOffset } from './named-offsets.ts';
-import type { StreamState } from './tail.ts';
-
-/** Milliseconds that a trim waits for offsets. They may need the very space that it frees. */
-const TRIM_PATIENCE = 2_000;
-
-interface OffsetCall {
-  readonly reference: string;
-  readonly offset: number;
-  readonly durable: boolean;
-}
+import type { StreamState } from '../stream/tail.ts';
+import type { OffsetCall } from '../stream/stream-offsets.ts';
 
 /** `referencesOf` throws once the store takes no offsets. */
 export async function storeOffset(
@@ -69,18 +60,4 @@ export function judgeMove(
     return 'durable' as const;
   });
   return verdict?.finally(order.hold({}));
-}
-
-/**
- * Adds the stream's buffered offsets to what a trim waits for. If a crash kept the trim and lost them, a consumer that
- * has trimmed what it was done with would count as overtaken.
- */
-export function withOffsets(
-  { timers }: StreamContext,
-  stream: StreamState,
-  earlier: Promise<unknown> | undefined,
-): Promise<unknown> | undefined {
-  const written = stream.tracker?.written()?.catch(() => undefined);
-  if (written === undefined) return earlier;
-  return Promise.all([earlier, finishesWithin(written, TRIM_PATIENCE, timers, { keepAlive: true })]);
 }

@@ -1,20 +1,20 @@
 /** Tracking with a WAL: deltas go into each stream's log, and the flush asks for snapshots. */
-import type { ChangeGate } from '../base/change-gate.ts';
-import { SteadyTime } from '../base/clock.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
-import type { TrackingSnapshot } from '../flush/flush-job.ts';
-import type { TrackingEntry } from '../record/tracking-format.ts';
-import { type PublisherMark, TrackingState } from '../record/tracking-state.ts';
-import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
-import type { WritableStreamState } from '../append/frame-appender.ts';
-import type { TrackingSource } from '../append/control-frames.ts';
-import type { SegmentAccess } from '../read/segment-access.ts';
+import type { ChangeGate } from '../../base/change-gate.ts';
+import { SteadyTime } from '../../base/clock.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import type { TrackingSnapshot } from '../../flush/flush-job.ts';
+import type { TrackingEntry } from '../../record/tracking-format.ts';
+import { type PublisherMark, TrackingState } from '../../record/tracking-state.ts';
+import type { BatchAppend, BatchJudge } from '../../append/atomic-batch.ts';
+import type { WritableStreamState } from '../../append/frame-appender.ts';
+import type { TrackingSource } from '../../append/control-frames.ts';
+import type { SegmentAccess } from '../../read/segment-access.ts';
 import { LogBatchJudge } from './log-batch-judge.ts';
-import { holdsBelow, type LoadedTracking, loadTracking } from './tracking-loader.ts';
-import type { TrackingSettings } from './tracking-policy.ts';
+import { holdsBelow, type LoadedTracking, loadTracking } from '../../tracking/tracking-loader.ts';
+import type { TrackingSettings } from '../tracking-policy.ts';
 import { StreamTracker, type TrackerHost } from './tracker.ts';
-import { type BatchOffsets, type TimeSource, type TrackedStream, Trackers } from './trackers.ts';
+import { type BatchOffsets, type TimeSource, type TrackedStream, Trackers } from '../../tracking/trackers.ts';
 
 /** The lanes that streams are in. */
 export interface TrackingLanes {

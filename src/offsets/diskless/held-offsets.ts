@@ -2,7 +2,7 @@
  * Keeps a stream's consumer offsets in call order while batches with offsets are on their way to the coordinator: what
  * is stored after a batch, under one of its references, waits for the batch to end.
  */
-import { Signal } from '../base/signal.ts';
+import { Signal } from '../../base/signal.ts';
 
 /** `undefined` means removed. */
 type Changes = Map<string, number | undefined>;

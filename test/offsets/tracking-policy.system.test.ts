@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
-import { RecentBytes, TRACKING_SETTINGS_DEFAULT, waitBeforeDelta } from '../../src/tracking/tracking-policy.ts';
+import { RecentBytes, TRACKING_SETTINGS_DEFAULT, waitBeforeDelta } from '../../src/offsets/tracking-policy.ts';
 import { anyShare } from '../support/any-share.ts';
 import { type LoggedTracking, SimulatedTracker } from '../support/simulated-tracker.ts';
 import { shortOrLong } from '../support/length.ts';

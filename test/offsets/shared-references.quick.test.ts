@@ -7,7 +7,7 @@ import { setImmediate } from 'node:timers/promises';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { Coordinator, TrackedOffsets } from '../../src/coordinator/coordinator.ts';
 import { type ErrorCode, MillraceError } from '../../src/index.ts';
-import { SharedReferences } from '../../src/tracking/shared-references.ts';
+import { SharedReferences } from '../../src/offsets/diskless/shared-references.ts';
 
 /** A coordinator that fails per reference, and timers that run when told to. */
 class Subject {

@@ -1,12 +1,12 @@
 /** The age of each consumer's oldest unread record, and what finding it costs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Store } from '../../../src/index.ts';
-import { SegmentAccess } from '../../../src/read/segment-access.ts';
-import { RecordBatch } from '../../../src/record/record-batch.ts';
-import { until } from '../../support/child-processes.ts';
-import { numbered, openStore, StoreFolder } from '../../support/test-store.ts';
-import { leaveWaiting } from '../../support/waiting-records.ts';
+import type { Store } from '../../src/index.ts';
+import { SegmentAccess } from '../../src/read/segment-access.ts';
+import { RecordBatch } from '../../src/record/record-batch.ts';
+import { until } from '../support/child-processes.ts';
+import { numbered, openStore, StoreFolder } from '../support/test-store.ts';
+import { leaveWaiting } from '../support/waiting-records.ts';
 
 const DAY = 86_400_000;
 const aged = (...days: number[]) => days.map((age) => ({ value: 'v', key: 'k', timestamp: Date.now() - age * DAY }));

@@ -1,11 +1,11 @@
 /** Ties the streams of `millrace/consume` to their sources, whether or not the consumer runs. */
-import { systemRandom } from '../base/random.ts';
-import { sideBySide } from '../base/side-by-side.ts';
-import { unlessCoded } from '../coordinator/expiry-markers.ts';
-import { ONE_RUN } from '../coordinator/coordinator.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
-import type { StoredRange } from '../read/stream-info.ts';
+import { systemRandom } from '../../base/random.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import { unlessCoded } from '../../coordinator/expiry-markers.ts';
+import { ONE_RUN } from '../../coordinator/coordinator.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { StoredRange } from '../../read/stream-info.ts';
 import {
   CONSUMER_NAME_PREFIX,
   type ConsumerPart,
@@ -14,21 +14,19 @@ import {
   deadLetterNameOf,
   isMoved,
   prefixOf,
-} from '../record/consumer-state.ts';
-import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../record/consumer-state.ts';
-import { definitionOf, INDEX_NAME_PREFIX, isInFeed } from '../record/feed-definition.ts';
-import { HIDDEN_STREAM_CONFIG, type StreamConfig, type StreamDescription } from '../record/stream-config.ts';
-import type { ConsumerTies, StreamContext } from '../stream/context.ts';
-import { configOf, type OpenStreamOptions } from '../stream/stream-options.ts';
-import { rangeOf } from '../stream/stream-range.ts';
-import type { Stream } from '../stream/stream.ts';
-import type { ConsumerError, ConsumerOffset } from '../tracking/consumers.ts';
-import { OffsetGuards } from '../tracking/offset-guards.ts';
+} from '../../record/consumer-state.ts';
+import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../../record/consumer-state.ts';
+import { definitionOf, INDEX_NAME_PREFIX, isInFeed } from '../../record/feed-definition.ts';
+import { HIDDEN_STREAM_CONFIG, type StreamConfig, type StreamDescription } from '../../record/stream-config.ts';
+import type { ConsumerTies, StreamContext } from '../../stream/context.ts';
+import { configOf, type OpenStreamOptions } from '../../stream/stream-options.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
+import type { Stream } from '../../stream/stream.ts';
+import type { ConsumerError, ConsumerOffset } from '../../stream/stream-offsets.ts';
+import { OffsetGuards } from './offset-guards.ts';
 import { eraseAll, findErasure, isFeedIndex, shorten } from './consumer-copies.ts';
 import { ConsumerMoves } from './consumer-moves.ts';
-import type { Edit, Occasion, RepairHost } from './maintenance/upkeep.ts';
-import type { OpenStreams } from './open-streams.ts';
-import type { StoreParts } from './parts.ts';
+import type { StoreStreams } from '../../stream/store-streams.ts';
 
 /** Milliseconds between two looks for the answer of an instance elsewhere, and after which it counts as crashed. */
 const ANSWER_INTERVAL = 250;
@@ -40,7 +38,18 @@ const CONFIG: StreamConfig = {
   keyCompaction: { tombstoneRetention: 600_000 },
 };
 
-type Parts = Pick<StoreParts, 'coordinator' | 'shared'>;
+/** When the streams of consumers are repaired. */
+export type Occasion = 'opening' | 'round' | 'request';
+type Edit = () => Promise<void>;
+
+export interface RepairHost {
+  /** Makes the change now, or has it made later. */
+  edit(change: Edit): Promise<void>;
+  /** For what concerns one consumer, and so must not stop the repair of the others. */
+  failed(error: unknown): void;
+}
+
+type Parts = Pick<StreamContext, 'coordinator' | 'shared'>;
 export class ConsumerStates implements ConsumerTies {
   areKnown = false;
   readonly sourceIds: Set<number> = new Set();
@@ -48,13 +57,13 @@ export class ConsumerStates implements ConsumerTies {
   readonly guards: OffsetGuards = new OffsetGuards();
   readonly moves: ConsumerMoves;
   readonly #parts: Parts;
-  readonly #streams: () => OpenStreams;
+  readonly #streams: () => StoreStreams;
   /** The ids of the streams that the program has opened, if their names could be default ones for dead letters. */
   readonly #opened = new Set<number>();
   /** A crash, or a release without these streams, may have deleted only their source, or given only it a deadline. */
   #mayHaveOrphans = false;
 
-  constructor(parts: Parts, streams: () => OpenStreams) {
+  constructor(parts: Parts, streams: () => StoreStreams) {
     this.#parts = parts;
     this.#streams = streams;
     this.moves = new ConsumerMoves(parts);

@@ -1,23 +1,17 @@
 /** A batch of a store without a WAL: it enters the ring unjudged, and the coordinator decides at the commit. */
-import type { BatchAppend, BatchJudge, NamedStreamState, WriteTracking } from '../append/atomic-batch.ts';
-import { offsetConflict } from '../append/expected-offset.ts';
-import { AssertionError, required } from '../base/assert.ts';
-import type { BatchAnswer, BatchRefusal } from '../coordinator/batches.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
-import { beyondLast } from '../errors/offset-checks.ts';
-import type { LocalBatch, LocalPart } from '../flush/local-batches.ts';
-import { REFERENCES_MAX } from '../limits/limits.ts';
-import { trackingEntryBytes } from '../record/tracking-format.ts';
-import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
-import { entryOf } from './pending-offsets.ts';
+import type { BatchAppend, BatchJudge, NamedStreamState, WriteTracking } from '../../append/atomic-batch.ts';
+import { offsetConflict } from '../../append/expected-offset.ts';
+import { AssertionError, required } from '../../base/assert.ts';
+import type { BatchAnswer, BatchRefusal } from '../../coordinator/batches.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { beyondLast } from '../../errors/offset-checks.ts';
+import type { LocalBatch, LocalPart } from '../../flush/local-batches.ts';
+import { REFERENCES_MAX } from '../../limits/limits.ts';
+import { trackingEntryBytes } from '../../record/tracking-format.ts';
+import { frameContent, trackingFrameBytes } from '../../record/tracking-frames.ts';
+import { entryOf } from '../pending-offsets.ts';
 import type { BatchedOffsetsHold } from './shared-references.ts';
-
-/** The filling that is open. */
-export interface BatchFilling {
-  /** Ends it unless it can take a batch on the streams, with so many streams and offsets. */
-  makeRoom(entries: number): void;
-  add(batch: LocalBatch, entries: number): void;
-}
+import type { SharedFilling } from '../../tracking/shared-filling.ts';
 
 /** All that the batch does to one stream. */
 interface Part {
@@ -38,7 +32,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   /** Its streams and offsets. */
   readonly entries: number;
   parts: readonly LocalPart[] = [];
-  readonly #filling: BatchFilling;
+  readonly #filling: SharedFilling;
   readonly #parts = new Map<NamedStreamState, Part>();
   /** `before`: records of the batch's earlier appends to the stream. */
   readonly #appends: readonly { part: Part; before: number; expectedOffset: number | undefined }[];
@@ -48,7 +42,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   constructor(
     appends: readonly BatchAppend[],
     offsets: Iterable<readonly [NamedStreamState, ReadonlyMap<string, number>]>,
-    filling: BatchFilling,
+    filling: SharedFilling,
   ) {
     this.#filling = filling;
     this.#appends = appends.map(({ stream, records, expectedOffset }) => {

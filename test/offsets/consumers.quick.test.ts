@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
-import { consumerOffsets } from '../../src/tracking/consumers.ts';
-import { SharedReferences } from '../../src/tracking/shared-references.ts';
+import { consumerOffsets } from '../../src/offsets/consumers.ts';
+import { SharedReferences } from '../../src/offsets/diskless/shared-references.ts';
 import { ManualClock } from '../../src/base/clock.ts';
 import { FlushedStream } from '../support/flushed-stream.ts';
 

@@ -8,7 +8,7 @@ import type { Stream } from '../../src/index.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { isDense } from '../../src/read/run-counts.ts';
 import { streamInfo } from '../../src/read/stream-info.ts';
-import { lagsIn } from '../../src/stream/consumer-lag.ts';
+import { lagsIn } from '../../src/offsets/lag/consumer-lag.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { collect, numbered, openStore } from '../support/test-store.ts';
 import { until } from '../support/child-processes.ts';

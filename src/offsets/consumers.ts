@@ -4,42 +4,9 @@ import { isOvertaken } from '../record/tracking-eviction.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
 import type { DurableEnds, InfoSource } from '../read/stream-info.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
-import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
-import { readTracking, type EntriesReader } from './tracking-loader.ts';
-
-/** A consumer that has stored an offset. */
-export interface ConsumerOffset {
-  /** The name that it stores its offset under. */
-  readonly reference: string;
-  /** The last record that it is done with. */
-  readonly offset: number;
-  /** Offsets from there to the newest durable record. `stream.lags()` counts only those that have a record. */
-  readonly lag: number;
-  /** Present if its next record has been removed, so that it has missed records which `lag` does not count. */
-  readonly overtaken?: true;
-  /** Only for a consumer of `millrace/consume`: its unfinished records up to `offset`. `lag` includes them. */
-  readonly waiting?: number;
-  /** Only for a consumer of `millrace/consume`: how many records it has made dead letters so far. */
-  readonly deadLetters?: number;
-  /** The name of their stream, once there are any. */
-  readonly deadLetterStream?: string;
-  /** When the next delay of a waiting record ends, in milliseconds since the epoch. */
-  readonly nextRetryAt?: number;
-  /** The last failed attempt of a consumer of `millrace/consume`. */
-  readonly lastError?: ConsumerError;
-}
-
-/** A failed attempt at a record. */
-export interface ConsumerError {
-  /** Of the record. In a feed, it is its position. */
-  readonly offset: number;
-  /** From 1, or 0 for an invalid record of a JSON view. */
-  readonly attempt: number;
-  /** Milliseconds since the epoch. */
-  readonly time: number;
-  /** Of the error and its causes. It may quote the record, so it is not stored under a deletion deadline. */
-  readonly message?: string;
-}
+import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
+import { readTracking, type EntriesReader } from '../tracking/tracking-loader.ts';
+import type { ConsumerList, ConsumerOffset } from '../stream/stream-offsets.ts';
 
 type Source = Omit<InfoSource, 'tail'> & {
   readonly tail: Pick<DurableEnds, 'durableNextOffset' | 'unflushedTracking'>;
@@ -55,12 +22,6 @@ export async function consumerPosition(
   if (references !== undefined) return references.position(reference);
   const { offsets, firstOffset } = await storedOffsets(source, streamId);
   return { offset: offsets.get(reference), firstOffset };
-}
-
-/** The consumers of a stream by reference, and the log start from which their lags were counted. */
-export interface ConsumerList {
-  readonly consumers: ConsumerOffset[];
-  readonly firstOffset: number;
 }
 
 /** `references` is absent in a read-only store. */

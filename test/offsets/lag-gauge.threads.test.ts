@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
-import { Background } from '../../../src/base/background.ts';
-import { ManualClock } from '../../../src/base/clock.ts';
-import { systemTimers } from '../../../src/base/timers.ts';
-import type { Store } from '../../../src/index.ts';
-import { LAG_SERIES_MAX, LagGauge, type StreamLags } from '../../../src/store/stats/lag-gauge.ts';
-import { until } from '../../support/child-processes.ts';
-import { numbered, StoreFolder } from '../../support/test-store.ts';
+import { Background } from '../../src/base/background.ts';
+import { ManualClock } from '../../src/base/clock.ts';
+import { systemTimers } from '../../src/base/timers.ts';
+import type { Store } from '../../src/index.ts';
+import { LAG_SERIES_MAX, LagGauge, type StreamLags } from '../../src/offsets/lag/lag-gauge.ts';
+import { until } from '../support/child-processes.ts';
+import { numbered, StoreFolder } from '../support/test-store.ts';
 
 /** `stream/consumer lag` of each series. */
 function lagsIn(text: string): string[] {

@@ -1,19 +1,17 @@
 /** Takes out of consumers' lags what key compaction has removed. */
-import { READ_COST } from '../base/loop-share.ts';
-import { ONE_RUN } from '../coordinator/coordinator.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
-import { Halt } from '../read/halt.ts';
-import { withoutLosing } from '../read/lost-objects.ts';
-import { isDense, RUNS_AT_ONCE } from '../read/run-counts.ts';
-import type { StreamDescription } from '../record/stream-config.ts';
-import { type ConsumerOffset, lagOf } from '../tracking/consumers.ts';
-import type { StreamContext } from './context.ts';
-import { newestRecord } from './newest-record.ts';
+import { READ_COST } from '../../base/loop-share.ts';
+import { ONE_RUN } from '../../coordinator/coordinator.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { Halt } from '../../read/halt.ts';
+import { withoutLosing } from '../../read/lost-objects.ts';
+import { isDense, RUNS_AT_ONCE } from '../../read/run-counts.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
+import { lagOf } from '../consumers.ts';
+import type { ConsumerOffset, LagUnit } from '../../stream/stream-offsets.ts';
+import type { StreamContext } from '../../stream/context.ts';
+import { newestRecord } from '../../stream/newest-record.ts';
 
 const NEAR_RUNS = { maxRuns: 16, maxBytes: Infinity };
-
-/** The offsets up to the newest record, or the records that can still be read. */
-export type LagUnit = 'offsets' | 'records';
 
 /**
  * `consumers` have their lag in offsets to the end of the stream, which stays if the count fails.

@@ -1,5 +1,5 @@
-import { termsOf } from '../errors/feed-names.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { termsOf } from '../../errors/feed-names.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 
 export interface OffsetGuard {
   /** Of the guarded stream. */

@@ -1,10 +1,10 @@
 /** Erases the copies of waiting records that a deletion deadline forbids. */
-import type { Coordinator } from '../coordinator/coordinator.ts';
-import { pagesOfStreams } from '../coordinator/select-streams.ts';
-import { INDEX_NAME_PREFIX } from '../record/feed-definition.ts';
-import type { StreamDescription } from '../record/stream-config.ts';
-import { rangeOf } from '../stream/stream-range.ts';
-import type { Stream } from '../stream/stream.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { pagesOfStreams } from '../../coordinator/select-streams.ts';
+import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
+import { rangeOf } from '../../stream/stream-range.ts';
+import type { Stream } from '../../stream/stream.ts';
 
 /** Removes all records of a stream, and has them erased within `deadline`. */
 export async function eraseAll(stream: Stream, deadline: number): Promise<void> {

@@ -1,13 +1,13 @@
 /** Decides a batch with a WAL, where its consumer offsets are tracking frames in the block of its records. */
-import type { BatchAppend, BatchJudge, WriteTracking } from '../append/atomic-batch.ts';
-import { endsAfter } from '../append/expected-offset.ts';
-import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
-import { beyondLast } from '../errors/offset-checks.ts';
-import { TRACKING_ENTRY, trackingEntryBytes } from '../record/tracking-format.ts';
-import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
+import type { BatchAppend, BatchJudge, WriteTracking } from '../../append/atomic-batch.ts';
+import { endsAfter } from '../../append/expected-offset.ts';
+import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
+import { beyondLast } from '../../errors/offset-checks.ts';
+import { TRACKING_ENTRY, trackingEntryBytes } from '../../record/tracking-format.ts';
+import { frameContent, trackingFrameBytes } from '../../record/tracking-frames.ts';
 import type { BatchedSet } from './batched-offsets.ts';
 import type { StreamTracker } from './tracker.ts';
-import type { TrackedStream } from './trackers.ts';
+import type { TrackedStream } from '../../tracking/trackers.ts';
 
 export interface StreamOffsets {
   readonly stream: TrackedStream;

@@ -9,7 +9,7 @@ import { unlessCoded } from '../../coordinator/expiry-markers.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Metric } from '../../metrics/exposition.ts';
 import { INDEX_NAME_PREFIX, isIndexName } from '../../record/feed-definition.ts';
-import type { ConsumerOffset } from '../../tracking/consumers.ts';
+import type { ConsumerOffset } from '../../stream/stream-offsets.ts';
 import type { UnreadTime } from './unread-times.ts';
 
 export const LAG_SERIES_MAX = 1_000;

@@ -1,17 +1,11 @@
 /** Consumers whose positions are kept outside their streams, such as Kafka groups. Only lag reports see them. */
 import { finishesWithin } from '../../base/bounded-wait.ts';
-import { lagsIn, type LagUnit } from '../../stream/consumer-lag.ts';
+import { lagsIn } from './consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Stream } from '../../stream/stream.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
-import {
-  type ConsumerList,
-  type ConsumerOffset,
-  consumerOffsets,
-  lagOf,
-  type LogRange,
-  markOvertaken,
-} from '../../tracking/consumers.ts';
+import { consumerOffsets, lagOf, type LogRange, markOvertaken } from '../consumers.ts';
+import type { ConsumerList, ConsumerOffset, LagUnit } from '../../stream/stream-offsets.ts';
 import { unlessCoded } from '../../coordinator/expiry-markers.ts';
 
 /** Milliseconds that a list waits for the reads that count records. */

@@ -1,21 +1,22 @@
 /** The consumers of streams and feeds, for the lag metric. Opens no stream, which would push others out of memory. */
-import { READ_COST } from '../base/loop-share.ts';
-import type { LocalCoordinator } from '../coordinator/embedded-coordinator.ts';
-import { pagesOfStreams } from '../coordinator/select-streams.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
-import { definitionOf, isIndexName } from '../record/feed-definition.ts';
-import type { StreamDescription } from '../record/stream-config.ts';
-import { lagsIn } from '../stream/consumer-lag.ts';
-import type { StreamContext } from '../stream/context.ts';
-import { type ConsumerOffset, lagOf, lagsOf, markOvertaken, trackedOffsets } from '../tracking/consumers.ts';
-import { StreamTracker } from '../tracking/tracker.ts';
-import { rememberingReader, type EntriesReader } from '../tracking/tracking-loader.ts';
-import type { OpenFeeds } from '../feeds/open-feeds.ts';
-import type { OpenStreams } from './open-streams.ts';
-import type { ExternalConsumers } from './stats/external-consumers.ts';
-import { type LagSource, type StreamLags, unlessOutage } from './stats/lag-gauge.ts';
-import { UnreadTimes } from './stats/unread-times.ts';
-import { streamPages } from '../stream/stream-listing.ts';
+import { READ_COST } from '../../base/loop-share.ts';
+import type { LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import { pagesOfStreams } from '../../coordinator/select-streams.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { definitionOf, isIndexName } from '../../record/feed-definition.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
+import { lagsIn } from './consumer-lag.ts';
+import type { StreamContext } from '../../stream/context.ts';
+import { lagOf, lagsOf, markOvertaken, trackedOffsets } from '../consumers.ts';
+import type { ConsumerOffset } from '../../stream/stream-offsets.ts';
+import { StreamTracker } from '../wal/tracker.ts';
+import { rememberingReader, type EntriesReader } from '../../tracking/tracking-loader.ts';
+import type { OpenFeeds } from '../../feeds/open-feeds.ts';
+import type { ExternalConsumers } from './external-consumers.ts';
+import { type LagSource, type StreamLags, unlessOutage } from './lag-gauge.ts';
+import { UnreadTimes } from './unread-times.ts';
+import { streamPages } from '../../stream/stream-listing.ts';
+import type { StoreStreams } from '../../stream/store-streams.ts';
 
 /** What a survey leaves for the time until the next. */
 interface Findings {
@@ -30,7 +31,7 @@ interface Findings {
 
 export function lagSource(
   context: StreamContext,
-  streams: OpenStreams,
+  streams: StoreStreams,
   feeds: OpenFeeds,
   external: ExternalConsumers,
   manifest: LocalCoordinator | undefined,
@@ -110,7 +111,7 @@ async function* candidates(
 
 async function consumersOf(
   context: StreamContext,
-  streams: OpenStreams,
+  streams: StoreStreams,
   external: ExternalConsumers,
   stream: StreamDescription,
   { gapped, retries, times, read }: Findings,

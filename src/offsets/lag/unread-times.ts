@@ -7,7 +7,7 @@ import type { StreamDescription } from '../../record/stream-config.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Feed } from '../../feeds/feed.ts';
 import { SMALLEST_READ } from '../../stream/range-read.ts';
-import type { ConsumerOffset } from '../../tracking/consumers.ts';
+import type { ConsumerOffset } from '../../stream/stream-offsets.ts';
 
 const KNOWN_MAX = 10_000;
 

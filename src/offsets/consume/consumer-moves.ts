@@ -2,16 +2,16 @@
  * Marks the state of a consumer of `millrace/consume` when somebody else stores an offset under its name. The offset
  * alone cannot show that, because it may be the one that the consumer has stored (docs/internals/decisions/consume.md).
  */
-import { sideBySide } from '../base/side-by-side.ts';
-import { Turns } from '../base/turns.ts';
-import { unlessGone } from '../coordinator/unless-gone.ts';
-import { CONSUMER_NAME_PREFIX, isMoved, MOVED_KEY, prefixOf, sourceIdOf } from '../record/consumer-state.ts';
-import type { StreamDescription } from '../record/stream-config.ts';
-import { configOf } from '../stream/stream-options.ts';
-import type { StoreParts } from './parts.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import { Turns } from '../../base/turns.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { CONSUMER_NAME_PREFIX, isMoved, MOVED_KEY, prefixOf, sourceIdOf } from '../../record/consumer-state.ts';
+import type { StreamDescription } from '../../record/stream-config.ts';
+import { configOf } from '../../stream/stream-options.ts';
+import type { StreamContext } from '../../stream/context.ts';
 
 export class ConsumerMoves {
-  readonly #parts: Pick<StoreParts, 'coordinator' | 'shared'>;
+  readonly #parts: Pick<StreamContext, 'coordinator' | 'shared'>;
   /** In a local store, by source, the names of the `copies` that may have no mark. */
   readonly #unmarked = new Map<number, Set<string>>();
   /** By source, the references whose offsets were stored since the last round began. */
@@ -23,7 +23,7 @@ export class ConsumerMoves {
   /** Whether the last round has yet to begin. */
   #isAhead = false;
 
-  constructor(parts: Pick<StoreParts, 'coordinator' | 'shared'>) {
+  constructor(parts: Pick<StreamContext, 'coordinator' | 'shared'>) {
     this.#parts = parts;
   }
 

@@ -3,24 +3,25 @@
  * reach the log as one delta when the policy lets them; publishers reach it inside their records' frames. `state` is
  * what the log says up to its last frame, never more: a snapshot of it claims nothing that a crash could lose.
  */
-import { assert } from '../base/assert.ts';
-import { type Clock, SteadyTime } from '../base/clock.ts';
-import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
-import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX } from '../limits/limits.ts';
-import { expiredProducers, EXPIRY_MARKER } from '../record/producer-expiry.ts';
-import { crowdedOut, isTransientPublisher } from '../record/tracking-eviction.ts';
-import { encodeTracking, TRACKING_ENTRY, trackingBytes, type TrackingEntry } from '../record/tracking-format.ts';
-import { frameContent, trackingFrameBytes } from '../record/tracking-frames.ts';
-import type { TrackingState } from '../record/tracking-state.ts';
-import type { WritableStreamState } from '../append/frame-appender.ts';
-import type { TrackingSource } from '../append/control-frames.ts';
+import { assert } from '../../base/assert.ts';
+import { type Clock, SteadyTime } from '../../base/clock.ts';
+import type { PublisherMark, TrackedOffsets } from '../../coordinator/coordinator.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX } from '../../limits/limits.ts';
+import { expiredProducers, EXPIRY_MARKER } from '../../record/producer-expiry.ts';
+import { crowdedOut, isTransientPublisher } from '../../record/tracking-eviction.ts';
+import { encodeTracking, TRACKING_ENTRY, trackingBytes, type TrackingEntry } from '../../record/tracking-format.ts';
+import { frameContent, trackingFrameBytes } from '../../record/tracking-frames.ts';
+import type { TrackingState } from '../../record/tracking-state.ts';
+import type { WritableStreamState } from '../../append/frame-appender.ts';
+import type { TrackingSource } from '../../append/control-frames.ts';
 import { BatchedOffsets, type BatchedSet } from './batched-offsets.ts';
-import { entryOf, PendingOffsets } from './pending-offsets.ts';
-import type { LoadedTracking } from './tracking-loader.ts';
-import { RecentBytes, TRACKING_MIN_INTERVAL, type TrackingSettings, waitBeforeDelta } from './tracking-policy.ts';
-import type { ConsumerPosition, StreamReferences } from './stream-references.ts';
-import { UnsnapshottedTracking } from './unsnapshotted-tracking.ts';
+import { entryOf, PendingOffsets } from '../pending-offsets.ts';
+import type { LoadedTracking } from '../../tracking/tracking-loader.ts';
+import { RecentBytes, TRACKING_MIN_INTERVAL, type TrackingSettings, waitBeforeDelta } from '../tracking-policy.ts';
+import type { ConsumerPosition, StreamReferences } from '../../tracking/stream-references.ts';
+import { UnsnapshottedTracking } from '../../tracking/unsnapshotted-tracking.ts';
+import type { TrackerStats } from '../../tracking/tracking-totals.ts';
 
 /** The removal of a consumer that is not there says nothing. */
 const NOBODY = '-';
@@ -41,19 +42,6 @@ export interface TrackerHost {
    * `takeSnapshot`, without being said again.
    */
   logged?(): boolean;
-}
-
-export interface TrackerStats {
-  /** Milliseconds that the last delta gathered: what a crash could have lost. */
-  readonly interval: number;
-  /** Tracking as a share of the bytes written lately: 0 to 1. */
-  readonly share: number;
-  readonly references: number;
-  readonly publishers: number;
-  readonly deltas: number;
-  readonly snapshots: number;
-  /** Bytes of tracking that entered the log, and of snapshots. */
-  readonly bytes: number;
 }
 
 export class StreamTracker implements StreamReferences {
