@@ -30,11 +30,10 @@ import type { TextKey } from '../record/text-key.ts';
 import { textRoom, TextRun } from '../record/text-run.ts';
 import { publisherExtensionBytes, writePublisherExtension } from '../record/tracking-format.ts';
 import type { FeedTap } from './feed-tap.ts';
-import type { RefusalOwner } from './refused-ids.ts';
 import { contentBytes, type StagingCursor } from './staging-arena.ts';
 
 /** A stream's state on the writing side. Owned by the thread of its lane. */
-export interface WritableStreamState extends RefusalOwner {
+export interface WritableStreamState {
   readonly streamId: number;
   readonly name?: string;
   /** Its `retention.maxAge`, which timestamps are checked against. */

@@ -16,7 +16,7 @@ import type { AppendControl } from '../stream/append-control.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { Feed } from '../feeds/feed.ts';
 import { JsonFeed } from '../feeds/json-feed.ts';
-import { jsonInputs } from '../stream/json-input.ts';
+import { jsonInputs } from '../record/json-input.ts';
 import { JsonStream } from '../stream/json-stream.ts';
 import { judgeMove } from '../offsets/store-offset.ts';
 import { Stream } from '../stream/stream.ts';

@@ -3,7 +3,7 @@
  * one of them: readers, publishers, queued appends, a producer that holds it, tracking that is in no segment yet.
  */
 import type { Membership } from '../append/feed-tap.ts';
-import type { RefusedIds } from '../append/refused-ids.ts';
+import type { RefusedIds } from '../publishers/refused-ids.ts';
 import type { StoredRange } from '../read/stream-info.ts';
 import type { StreamDescription } from '../record/stream-config.ts';
 import type { StreamContext } from '../stream/context.ts';

@@ -4,7 +4,7 @@ import { checkOffset } from '../errors/offset-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import type { StreamConfig } from '../record/stream-config.ts';
-import type { PublisherHandles } from '../tracking/publisher-handles.ts';
+import type { PublisherHandles } from '../publishers/publisher-handles.ts';
 import type { AffectsOffset } from './call-order.ts';
 import type { StreamContext } from './context.ts';
 import type { StreamState } from './tail.ts';

@@ -1,7 +1,6 @@
 /** A stream's consumers and publishers on the writing side, wherever they are kept. */
-import type { IdRange } from '../append/refused-ids.ts';
 import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
-import type { Duplicate } from './publisher-call.ts';
+import type { StreamRecord } from '../record/record-batch.ts';
 
 export interface ConsumerPosition {
   /** Its stored offset, overtaken or not; `undefined` when there is none. */
@@ -36,6 +35,21 @@ export interface StreamReferences extends PublisherReferences {
   isBatched(reference: string): boolean;
   /** The stream, whose log starts at `firstOffset`, was cut to end at `nextOffset`. */
   cut(nextOffset: number, firstOffset: number): void;
+}
+
+/** Both ends included; empty when `from` is above `to`. */
+export type IdRange = readonly [from: number, to: number];
+
+export interface Resent extends Pick<StreamRecord, 'key' | 'value'> {
+  readonly publishingId: number;
+}
+
+/** A record whose id its publisher has reached. */
+export interface Duplicate extends Resent {
+  /** Whether it counts as not stored. Before its original is looked up: whether a conflict here has refused its id. */
+  isRefuted: boolean;
+  /** A conflict here has refused its id, and nothing is known of its original. */
+  readonly isDoubted: boolean;
 }
 
 /** Of these, what publishers need. */

@@ -117,7 +117,7 @@ test('the JSON view writes tombstones in every kind of append, and null without 
     .append(orders, [{ key: 'd', value: TOMBSTONE }])
     .commit();
   await orders.publisher('p').appendMany([{ publishingId: 0, key: 'e', value: TOMBSTONE }]);
-  const module = import.meta.resolve('../../src/stream/json-input.ts');
+  const module = import.meta.resolve('../../src/record/json-input.ts');
   const copy = (await import(`${module}?copy`)) as { TOMBSTONE: never };
   await orders.publisher('p').append(1, copy.TOMBSTONE, { key: 'f' });
   await orders.appendMany([{ value: null }, { key: 'g', value: null }]);

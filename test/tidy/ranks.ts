@@ -12,6 +12,7 @@ const RANKS: readonly (readonly string[])[] = [
   ['flush', 'compaction', 'backup/target'],
   ...['append', 'text', 'read'].map((name) => [name]),
   ['retention', 'tracking'],
+  ['publishers'],
   ['stream'],
   ['feeds'],
   ['offsets'],

@@ -3,18 +3,17 @@
  * Stored offsets gather here, last write wins; publishers move with the commit of their records, which compares before
  * it sets.
  */
-import { addIds, type IdRange } from '../../append/refused-ids.ts';
+import { addIds } from '../../publishers/refused-ids.ts';
 import { required } from '../../base/assert.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { crowdedOut } from '../../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
-import { MarkLookups, type MarkLookupsHost } from '../../tracking/mark-lookups.ts';
-import type { Duplicate } from '../../tracking/publisher-call.ts';
+import { MarkLookups, type MarkLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
 import type { TrackerStats } from '../../tracking/tracking-totals.ts';
 import { TRACKING_MIN_INTERVAL } from '../tracking-policy.ts';
-import type { ConsumerPosition, StreamReferences } from '../../tracking/stream-references.ts';
+import type { ConsumerPosition, Duplicate, IdRange, StreamReferences } from '../../tracking/stream-references.ts';
 import { Turns } from '../../base/turns.ts';
 
 /** Refusals that nobody has asked for; the oldest is forgotten first. */

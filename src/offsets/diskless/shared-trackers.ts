@@ -1,14 +1,14 @@
 /** Consumers and publishers of the open streams of a store without a WAL. */
 import type { Background } from '../../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../../append/atomic-batch.ts';
-import { type RefusedIds, refusalsOf } from '../../append/refused-ids.ts';
+import { type RefusedIds, refusalsOf } from '../../publishers/refused-ids.ts';
 import { SharedLookups } from '../../coordinator/shared-lookups.ts';
 import { type Coordinator, ONE_RUN, type PublisherMark } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../../limits/limits.ts';
-import type { MarkLookupsHost } from '../../tracking/mark-lookups.ts';
-import type { OriginalsSource } from '../../tracking/originals.ts';
+import type { MarkLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
+import type { OriginalsSource } from '../../publishers/diskless/originals.ts';
 import { Patience } from '../../tracking/patience.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
 import type { SharedFilling } from '../../tracking/shared-filling.ts';

@@ -6,7 +6,8 @@ import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
 import type { PublisherMark } from '../../record/tracking-state.ts';
-import type { IdRange, RefusalState } from '../../append/refused-ids.ts';
+import type { RefusalState } from '../../publishers/refused-ids.ts';
+import type { IdRange } from '../../tracking/stream-references.ts';
 import type { OpenStreamOptions } from '../../stream/stream-options.ts';
 import type { SizeInput } from '../../units/values.ts';
 

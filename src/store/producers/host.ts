@@ -17,7 +17,7 @@ import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
 import { notTrimmed } from '../../append/pending-appends.ts';
-import { refusalsOf } from '../../append/refused-ids.ts';
+import { type RefusalOwner, refusalsOf } from '../../publishers/refused-ids.ts';
 import { PortCalls } from '../../thread/port-calls.ts';
 import type { GrantedStream, KnownPublisher, ProducerRequest, StoreRequest } from './handle.ts';
 import { LaneView } from './lane-view.ts';
@@ -70,7 +70,7 @@ export class ProducerHost {
   readonly view: LaneView;
   readonly #options: ProducerHostOptions;
   readonly #calls: PortCalls<StoreRequest, ProducerRequest>;
-  readonly #held = new Map<number, WritableStreamState>();
+  readonly #held = new Map<number, RefusalOwner>();
   /** Oldest first. */
   readonly #unconfirmed = new Set<SentTracking>();
   /** By stream id. */

@@ -6,7 +6,7 @@
 import { deletedBeforeCommit, type RunOutcome, type RunOutcomes } from '../../append/commit-durability.ts';
 import { DUPLICATE, isDuplicate } from '../../append/durability.ts';
 import type { Lane } from '../../append/lane.ts';
-import { partitionPoint } from '../../append/refused-ids.ts';
+import { partitionPoint } from '../../publishers/refused-ids.ts';
 import { inSlices, type Sliced, visit } from '../../base/slices.ts';
 import type { CommitAnswer, PublisherClaim } from '../../coordinator/coordinator.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
@@ -16,7 +16,7 @@ import type { LocalBatch } from '../../flush/local-batches.ts';
 import type { LocalClaims } from '../../flush/local-claims.ts';
 import type { LocalFilling } from '../../flush/scheduler.ts';
 import type { FillingClaim, FillingNotes } from '../../tracking/shared-filling.ts';
-import type { FillingResends, RefusedClaims } from './filling-resends.ts';
+import type { FillingResends, RefusedClaims } from '../../publishers/diskless/resends.ts';
 
 type Range = Pick<KeptRange, 'from' | 'to'>;
 

@@ -97,11 +97,11 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'duplicate not noticed by its publisher',
-    file: 'src/tracking/publisher.ts',
+    file: 'src/publishers/publisher.ts',
     source: `if (id <= highest) return false;`,
     replacement: `if (id < highest) return false;`,
     breaks: 'an id at or below the last one is a duplicate, and appends nothing',
-    caughtBy: test('tracking/publishers', 'an id at or below the last one is a duplicate, and appends nothing'),
+    caughtBy: test('publishers/publishers', 'an id at or below the last one is a duplicate, and appends nothing'),
   },
   {
     name: 'readers see records that are not durable',

@@ -1,8 +1,8 @@
 /** Bugs of deduplication after a refusal: which ids are held back, which wait, and which count as duplicates. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const REFUSED = 'src/append/refused-ids.ts';
-const EARLY = 'src/tracking/early-retries.ts';
+const REFUSED = 'src/publishers/refused-ids.ts';
+const EARLY = 'src/publishers/early-retries.ts';
 const ORDER = 'src/products/server/publisher-order.ts';
 const NO_FALSE_DUPLICATE = 'a record that was never stored is not answered as a duplicate';
 const HELD_BACK = 'a higher id does not pass a refused one while its retry may still come';
@@ -23,7 +23,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `{ ...claim, ...REFUTED }`,
     replacement: `claim`,
     breaks: HELD_BACK,
-    caughtBy: test('tracking/originals', 'later objects do not pass the ids of a conflict'),
+    caughtBy: test('publishers/originals', 'later objects do not pass the ids of a conflict'),
   },
   {
     name: 'batch overtakes a run that is flushed again',
@@ -31,7 +31,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `keepsOrder: true`,
     replacement: `keepsOrder: false`,
     breaks: 'the records of a process keep their order',
-    caughtBy: test('tracking/rival-publishers', 'racing resends are stored once'),
+    caughtBy: test('publishers/rival-publishers', 'racing resends are stored once'),
   },
   {
     name: 'Kafka batch that an unknown producer skipped counts as stored',
@@ -47,7 +47,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `missing > (ids.at(-1) ?? last)) return undefined;`,
     replacement: `missing > (ids[0] ?? last)) return undefined;`,
     breaks: HELD_BACK,
-    caughtBy: test('append/refused-ids', 'must leave out no refused one below its highest'),
+    caughtBy: test('publishers/refused-ids', 'must leave out no refused one below its highest'),
   },
   {
     name: 'refused id given up during a long backoff',
@@ -55,7 +55,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `??= isResent ? now : this.state.answeredAt;`,
     replacement: `??= this.state.answeredAt;`,
     breaks: HELD_BACK,
-    caughtBy: test('append/refused-ids', 'a retry after a long backoff does not pass the lower ids'),
+    caughtBy: test('publishers/refused-ids', 'a retry after a long backoff does not pass the lower ids'),
   },
   {
     name: 'refused id not handed to the next thread',
@@ -65,7 +65,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     replacement: `    this.dropAll();
     const state = structuredClone(this.state);`,
     breaks: HELD_BACK,
-    caughtBy: test('tracking/publisher-retries', 'refused ids go to a producer with their stream'),
+    caughtBy: test('publishers/publisher-retries', 'refused ids go to a producer with their stream'),
   },
   {
     name: 'refused id at the end of a gap called a duplicate',
@@ -73,7 +73,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `([, to]) => to < publishingId)`,
     replacement: `([, to]) => to <= publishingId)`,
     breaks: NO_FALSE_DUPLICATE,
-    caughtBy: test('append/refused-ids', 'a sender that sheds load is held back once'),
+    caughtBy: test('publishers/refused-ids', 'a sender that sheds load is held back once'),
   },
   {
     name: 'refused id forgotten after an invalid batch',
@@ -82,7 +82,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
 `,
     replacement: '',
     breaks: NO_FALSE_DUPLICATE,
-    caughtBy: test('tracking/publisher-retries', 'an invalid batch holds nothing back'),
+    caughtBy: test('publishers/publisher-retries', 'an invalid batch holds nothing back'),
   },
   {
     name: 'refused id forgotten when its gap is truncated',
@@ -90,7 +90,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `=> to <= last))) this.drop(gap);`,
     replacement: `=> to <= last))) void gap;`,
     breaks: NO_FALSE_DUPLICATE,
-    caughtBy: test('append/refused-ids', 'a gap that is filled after a truncation holds duplicates again'),
+    caughtBy: test('publishers/refused-ids', 'a gap that is filled after a truncation holds duplicates again'),
   },
   {
     name: 'refused id called a duplicate after a producer',
@@ -98,7 +98,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `countUpTo(awaited, to) > countUpTo(awaited, from - 1))`,
     replacement: `countUpTo(awaited, to) > countUpTo(awaited, from))`,
     breaks: NO_FALSE_DUPLICATE,
-    caughtBy: test('append/refused-ids', 'a gap that another thread left is remembered if it holds a refused id'),
+    caughtBy: test('publishers/refused-ids', 'a gap that another thread left is remembered if it holds a refused id'),
   },
   {
     name: 'refused id awaited anew at every higher id',
@@ -109,7 +109,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     this.answered(Infinity);
     return new MillraceError(`,
     breaks: PROGRESS,
-    caughtBy: test('append/refused-ids', 'ids that are held back are awaited too, and do not prolong the wait'),
+    caughtBy: test('publishers/refused-ids', 'ids that are held back are awaited too, and do not prolong the wait'),
   },
   {
     name: 'refused id not awaited when it was held back',
@@ -118,7 +118,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     return new MillraceError(`,
     replacement: `    return new MillraceError(`,
     breaks: NO_FALSE_DUPLICATE,
-    caughtBy: test('append/refused-ids', 'ids that are held back are awaited too, and do not prolong the wait'),
+    caughtBy: test('publishers/refused-ids', 'ids that are held back are awaited too, and do not prolong the wait'),
   },
   {
     name: 'early retries resumed in order of arrival',
@@ -126,7 +126,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `this.#retries.splice(at, 0, retry);`,
     replacement: `this.#retries.unshift(retry);`,
     breaks: 'retries in any order are appended in id order',
-    caughtBy: test('tracking/publisher-retries', 'retries in any order are appended in id order'),
+    caughtBy: test('publishers/publisher-retries', 'retries in any order are appended in id order'),
   },
   {
     name: 'early retries never let go',
@@ -134,7 +134,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `if (!isOverdue && next.isEarly()) break;`,
     replacement: `if (next.isEarly()) break;`,
     breaks: PROGRESS,
-    caughtBy: test('tracking/early-retries', 'retries that wait in vain are let go'),
+    caughtBy: test('publishers/early-retries', 'retries that wait in vain are let go'),
   },
   {
     name: 'early retries keep their bytes after leaving',
@@ -142,7 +142,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `this.#bytes -= next.bytes;`,
     replacement: '',
     breaks: 'retries may wait for as long as those that wait fit in 64 MiB',
-    caughtBy: test('tracking/early-retries', 'waiting retries are bounded in bytes'),
+    caughtBy: test('publishers/early-retries', 'waiting retries are bounded in bytes'),
   },
   {
     name: 'early retries not polled a second time',
@@ -150,7 +150,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
     source: `    this.#isPolling = false;`,
     replacement: '',
     breaks: PROGRESS,
-    caughtBy: test('tracking/early-retries', 'a retry that comes after all others have left is let go too'),
+    caughtBy: test('publishers/early-retries', 'a retry that comes after all others have left is let go too'),
   },
   {
     name: 'publisher order ignores a body still arriving',

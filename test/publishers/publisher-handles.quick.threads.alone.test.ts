@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { attachProducer, type ProducerStream, type Stream } from '../../src/index.ts';
-import { RECENT_PUBLISHERS } from '../../src/tracking/publisher-handles.ts';
+import { RECENT_PUBLISHERS } from '../../src/publishers/publisher-handles.ts';
 import { until } from '../support/child-processes.ts';
 import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { sharedStores } from '../support/shared-stores.ts';

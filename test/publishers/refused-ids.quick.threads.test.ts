@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { queueFull } from '../../src/append/lane-errors.ts';
-import { type RefusalOwner, refusalsOf, RefusedIds } from '../../src/append/refused-ids.ts';
+import { type RefusalOwner, refusalsOf, RefusedIds } from '../../src/publishers/refused-ids.ts';
 import { PUBLISHERS_MAX } from '../../src/limits/limits.ts';
 import { coded } from '../support/test-store.ts';
 
@@ -57,7 +57,7 @@ test('a retry after a long backoff does not pass the lower ids', () => {
 });
 
 test('a stream forgets the refusals of the publisher that was refused least recently', () => {
-  const stream: RefusalOwner = {};
+  const stream: RefusalOwner = { streamId: 1, nextOffset: 0, epoch: 0, userBytes: 0, trackingBytes: 0 };
   for (let index = 0; index < PUBLISHERS_MAX; index += 1) refusalsOf(stream, `p${index}`);
   for (const reference of ['p0', 'new']) refusalsOf(stream, reference);
   const kept = ['p0', 'p1', 'p2', 'new'].filter((reference) => stream.refusals?.has(reference));

@@ -1,13 +1,13 @@
 /** One call of a publisher, and the ids that it claims. */
 import { flat } from '../base/write-text.ts';
 import type { GroupSplit } from '../append/durability.ts';
-import type { RefusedIds } from '../append/refused-ids.ts';
+import type { RefusedIds } from './refused-ids.ts';
 import { StagedRecords } from '../append/staged-records.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { type KeyField, keyIn } from '../record/header-format.ts';
 import { isBareValue, isBytes, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
-import type { Resent } from './originals.ts';
+import type { Duplicate } from '../tracking/stream-references.ts';
 
 /** The highest id handed to the lane, and where its record goes. */
 export interface Claim {
@@ -44,14 +44,6 @@ export interface Call<Answer> {
   readonly bounded: boolean;
   /** Fires when the caller has given up. */
   readonly signal?: AbortSignal | undefined;
-}
-
-/** A record whose id its publisher has reached. */
-export interface Duplicate extends Resent {
-  /** Whether it counts as not stored. Before its original is looked up: whether a conflict here has refused its id. */
-  isRefuted: boolean;
-  /** A conflict here has refused its id, and nothing is known of its original. */
-  readonly isDoubted: boolean;
 }
 
 /** Of the store's `CallOrder`, what publishers need. */

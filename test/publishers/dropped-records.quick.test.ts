@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { queueFull } from '../../src/append/lane-errors.ts';
 import { ManualClock } from '../../src/base/clock.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import { HeldPublishers } from '../../src/store/producers/held-publishers.ts';
-import { Publisher } from '../../src/tracking/publisher.ts';
+import { HeldPublishers } from '../../src/publishers/held-publishers.ts';
+import { Publisher } from '../../src/publishers/publisher.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
 import { coded } from '../support/test-store.ts';
 

@@ -1,9 +1,9 @@
 /** A publisher whose values are JSON. */
 import { refuseOptions } from '../errors/option-names.ts';
 import type { RecordList, RecordOptions } from '../record/record-input.ts';
-import { checkPublishingId } from '../tracking/publisher-call.ts';
-import type { LastIdOptions, Published, Publisher } from '../tracking/publisher.ts';
-import { type JsonInput, jsonInput, storedValue } from './json-input.ts';
+import { checkPublishingId } from './publisher-call.ts';
+import type { LastIdOptions, Published, Publisher } from './publisher.ts';
+import { type JsonInput, jsonInput, storedValue } from '../record/json-input.ts';
 
 /** A record of `JsonPublisher.appendMany`, under its publishing id. */
 export type JsonPublishedInput<T> = JsonInput<T> & {

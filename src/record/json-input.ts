@@ -6,8 +6,8 @@ import {
   type RecordInput,
   type RecordList,
   type RecordOptions,
-} from '../record/record-input.ts';
-import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from '../record/record-snapshot.ts';
+} from './record-input.ts';
+import { copyRecord, plainRecord, snapshotKey, snapshotRecords } from './record-snapshot.ts';
 
 /** One record of `appendMany`. Its value is what is written as JSON, or `TOMBSTONE`; it must not be `undefined`. */
 export type JsonInput<T> = NewRecord<T>;

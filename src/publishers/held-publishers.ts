@@ -2,9 +2,9 @@
  * The publishers of a stream that this thread holds. The store is asked for each once: from then on all their records
  * come from here.
  */
-import { type PublisherMark, TrackingState } from '../../record/tracking-state.ts';
-import { addGap, type IdRange } from '../../append/refused-ids.ts';
-import type { PublisherReferences } from '../../tracking/stream-references.ts';
+import { type PublisherMark, TrackingState } from '../record/tracking-state.ts';
+import { addGap } from './refused-ids.ts';
+import type { IdRange, PublisherReferences } from '../tracking/stream-references.ts';
 
 export class HeldPublishers implements PublisherReferences {
   /** Ids that each publisher left out: the store's thread may have refused some of them. */

@@ -4,7 +4,7 @@
  */
 import { systemTimers, type Timers } from '../base/timers.ts';
 import { MIB } from '../limits/limits.ts';
-import { partitionPoint } from '../append/refused-ids.ts';
+import { partitionPoint } from './refused-ids.ts';
 
 const BYTES_MAX: number = 64 * MIB;
 /** Milliseconds between checks for a closed store or the end of the retry window. */

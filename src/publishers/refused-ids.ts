@@ -3,10 +3,12 @@
  * refused one would make its retry look like a duplicate. Higher ids are therefore refused until the retry comes; if
  * the sender moves on instead, the gap is remembered and a late retry gets an error.
  */
+import type { WritableStreamState } from '../append/frame-appender.ts';
 import { required } from '../base/assert.ts';
 import type { ErrorCode } from '../errors/codes.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
+import type { IdRange } from '../tracking/stream-references.ts';
 
 /** Milliseconds that a sender has for its retry before it counts as having dropped the refused ids. */
 const RETRY_WINDOW = 5_000;
@@ -17,8 +19,6 @@ const AWAITED_MAX: number = 2 ** 20;
 /** At least this many of the latest gaps are remembered. */
 const GAPS_KEPT = 65_536;
 
-/** Both ends included; empty when `from` is above `to`. */
-export type IdRange = readonly [from: number, to: number];
 const EMPTY: IdRange = [Infinity, -Infinity];
 
 /** Plain data: it moves to another thread with its stream. */
@@ -36,7 +36,7 @@ export interface RefusalState {
 }
 
 /** Where the refused ids of a stream are kept, by publisher; absent until there is one. */
-export interface RefusalOwner {
+export interface RefusalOwner extends WritableStreamState {
   refusals?: Map<string, RefusedIds> | undefined;
 }
 

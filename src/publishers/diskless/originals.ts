@@ -2,18 +2,18 @@
  * Finds out whether another process has stored the records whose ids its publisher has reached there. The last id does
  * not tell: a higher id may have overtaken them, or a second sender may use the same ids for other records.
  */
-import type { IdRange } from '../append/refused-ids.ts';
-import { finishesWithin } from '../base/bounded-wait.ts';
-import { sideBySide } from '../base/side-by-side.ts';
-import type { Timers } from '../base/timers.ts';
-import type { Coordinator, PublisherMark } from '../coordinator/coordinator.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
-import { MIB } from '../limits/limits.ts';
-import { moreRuns } from '../read/locator.ts';
-import { withoutLosing } from '../read/lost-objects.ts';
-import type { SegmentAccess } from '../read/segment-access.ts';
-import type { IdBound } from '../record/published-position.ts';
-import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+import type { IdRange, Resent } from '../../tracking/stream-references.ts';
+import { finishesWithin } from '../../base/bounded-wait.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
+import type { Timers } from '../../base/timers.ts';
+import type { Coordinator, PublisherMark } from '../../coordinator/coordinator.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import { MIB } from '../../limits/limits.ts';
+import { moreRuns } from '../../read/locator.ts';
+import { withoutLosing } from '../../read/lost-objects.ts';
+import type { SegmentAccess } from '../../read/segment-access.ts';
+import type { IdBound } from '../../record/published-position.ts';
+import type { RecordBatch, StreamRecord } from '../../record/record-batch.ts';
 
 /** Back from the publisher's latest record. */
 const SEARCH_BYTES: number = 64 * MIB;
@@ -21,10 +21,6 @@ const SEARCH_BYTES: number = 64 * MIB;
 const SEARCH_TIME = 5_000;
 
 type Content = Pick<StreamRecord, 'key' | 'value'>;
-
-export interface Resent extends Content {
-  readonly publishingId: number;
-}
 
 export interface OriginalsSource {
   readonly coordinator: Coordinator;

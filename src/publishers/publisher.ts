@@ -35,15 +35,14 @@ import {
   isPublishingId,
   type StreamOrder,
 } from './publisher-call.ts';
-import { markedOffset, PublisherClaims } from './publisher-claims.ts';
+import { markedOffset, PublisherClaims } from './pending-ids.ts';
 import { DUPLICATE, type GroupSplit, isDuplicate } from '../append/durability.ts';
-import type { WritableStreamState } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { lineCount } from '../append/line-group.ts';
 import { notTrimmed, type PendingAppends } from '../append/pending-appends.ts';
-import { type IdRange, refusalsOf, type RefusedIds } from '../append/refused-ids.ts';
+import { type RefusalOwner, refusalsOf, type RefusedIds } from './refused-ids.ts';
 import { StagedRecords } from '../append/staged-records.ts';
-import type { PublisherReferences } from './stream-references.ts';
+import type { IdRange, PublisherReferences } from '../tracking/stream-references.ts';
 
 export type { Published };
 
@@ -80,7 +79,7 @@ export interface LastIdOptions {
 
 /** What a publisher works on; asked for at each call, so that a closed store answers with its own error. */
 export interface PublisherHost {
-  readonly stream: WritableStreamState;
+  readonly stream: RefusalOwner;
   /** Default: the system's. */
   readonly timers?: Timers;
   /** Default: the system's. */

@@ -1,11 +1,11 @@
 /** Asks the coordinator for the publishers of a shared stream. What cannot be confirmed is a retryable error. */
-import { type IdRange, notStored } from '../append/refused-ids.ts';
-import type { SharedLookups } from '../coordinator/shared-lookups.ts';
-import type { NotedMark } from '../coordinator/runs.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { notStored } from '../refused-ids.ts';
+import type { Duplicate, IdRange } from '../../tracking/stream-references.ts';
+import type { SharedLookups } from '../../coordinator/shared-lookups.ts';
+import type { NotedMark } from '../../coordinator/runs.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
-import type { Patience } from './patience.ts';
-import type { Duplicate } from './publisher-call.ts';
+import type { Patience } from '../../tracking/patience.ts';
 
 /** The ids that were held back after one conflict. */
 interface Note {

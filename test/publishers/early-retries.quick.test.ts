@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MIB } from '../../src/limits/limits.ts';
-import { EarlyRetries } from '../../src/tracking/early-retries.ts';
+import { EarlyRetries } from '../../src/publishers/early-retries.ts';
 import { SimulatedTime } from '../../src/testing/index.ts';
 
 test('retries that wait in vain are let go, and leave half of their places to the sender for a minute', async () => {

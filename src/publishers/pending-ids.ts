@@ -1,9 +1,9 @@
 /** Hands a publisher's new records to the lane, and follows their ids until they are durable, failed or withdrawn. */
 import { type GroupSplit, offsetAt } from '../append/durability.ts';
-import type { PublisherTag, WritableStreamState } from '../append/frame-appender.ts';
+import type { PublisherTag } from '../append/frame-appender.ts';
 import type { Lane } from '../append/lane.ts';
 import { type GroupInput, groupOf, groupRoom, type PublishedBatch, type Publishing } from '../append/record-group.ts';
-import type { RefusedIds } from '../append/refused-ids.ts';
+import type { RefusalOwner, RefusedIds } from './refused-ids.ts';
 import type { AckWatcher, SharedAck } from '../append/shared-ack.ts';
 import { onAbort } from '../base/abort-listeners.ts';
 import { flat } from '../base/write-text.ts';
@@ -13,7 +13,7 @@ import type { AppendKey } from '../record/text-key.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import type { Published } from './publisher-answers.ts';
 import type { Call, Claim } from './publisher-call.ts';
-import type { PublisherReferences } from './stream-references.ts';
+import type { PublisherReferences } from '../tracking/stream-references.ts';
 
 export interface Claimant {
   readonly reference: string;
@@ -93,7 +93,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
   /** The lane failed with records in flight: the last id known here may not be stored. */
   failure: MillraceError | undefined;
   readonly #publisher: Claimant;
-  readonly #stream: WritableStreamState;
+  readonly #stream: RefusalOwner;
   /** As of the latest claim: records are still placed, and may fail, once the stream refuses to hand these out. */
   #references: PublisherReferences | undefined;
   #lane: Lane | undefined;
@@ -104,7 +104,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
   /** Claims up to this serial came before a truncation. */
   #forgottenUpTo: number = 0;
 
-  constructor(publisher: Claimant, stream: WritableStreamState) {
+  constructor(publisher: Claimant, stream: RefusalOwner) {
     // A slice of Node's buffer pool would keep all of the pool.
     this.reference = new Uint8Array(Buffer.from(flat(publisher.reference)));
     this.#publisher = publisher;

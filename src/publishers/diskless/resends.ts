@@ -1,5 +1,6 @@
 /** Judges the published records of a filling's refused runs: they are duplicates, or conflict with another process. */
-import { addIds, type IdRange } from '../../append/refused-ids.ts';
+import { addIds, type RefusedIds } from '../refused-ids.ts';
+import type { IdRange, Resent } from '../../tracking/stream-references.ts';
 import { required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
@@ -9,9 +10,8 @@ import type { FlushJob } from '../../flush/flush-job.ts';
 import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
 import { RecordBatch } from '../../record/record-batch.ts';
-import { OriginalsSearch, type OriginalsSource, type Resent } from '../../tracking/originals.ts';
+import { OriginalsSearch, type OriginalsSource } from './originals.ts';
 import type { FillingClaim } from '../../tracking/shared-filling.ts';
-import type { SharedTrackers } from '../../offsets/diskless/shared-trackers.ts';
 
 type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
 
@@ -24,12 +24,20 @@ export interface RefusedClaims {
   mark?: PublisherMark | undefined;
 }
 
+/** What this process knows of the publishers of its open streams. `SharedTrackers` implements it. */
+interface KnownPublishers {
+  refreshMark(streamId: number, reference: string): Promise<PublisherMark | undefined>;
+  hasConflict(streamId: number, reference: string): boolean;
+  noteConflict(streamId: number, reference: string, skipped: readonly number[]): void;
+  refusalsOf(streamId: number, reference: string): RefusedIds | undefined;
+}
+
 export class FillingResends {
   readonly #source: OriginalsSource;
-  readonly #trackers: SharedTrackers;
+  readonly #trackers: KnownPublishers;
   readonly #place: Place;
 
-  constructor(source: OriginalsSource, trackers: SharedTrackers, place: Place) {
+  constructor(source: OriginalsSource, trackers: KnownPublishers, place: Place) {
     this.#source = source;
     this.#trackers = trackers;
     this.#place = place;

@@ -4,7 +4,7 @@ import { before, test } from 'node:test';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { PublisherMark } from '../../src/coordinator/coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
-import { Publisher } from '../../src/tracking/publisher.ts';
+import { Publisher } from '../../src/publishers/publisher.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
 
 before(loadChecksum);

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PUBLISHERS_MAX } from '../../../src/limits/limits.ts';
-import type { PublisherMark } from '../../../src/record/tracking-state.ts';
-import { HeldPublishers } from '../../../src/store/producers/held-publishers.ts';
+import { PUBLISHERS_MAX } from '../../src/limits/limits.ts';
+import type { PublisherMark } from '../../src/record/tracking-state.ts';
+import { HeldPublishers } from '../../src/publishers/held-publishers.ts';
 
 test('a publisher is asked for once, by all who wait for it, who go on in the order in which they came', async () => {
   // Who comes between the answer and those who waited for it must not overtake them.
