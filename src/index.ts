@@ -23,7 +23,7 @@ export type { DiskUsage } from './store/disk-usage.ts';
 export type { StoreStats } from './store/stats/stats.ts';
 export type { DescribedObject } from './store/maintenance/describe-object.ts';
 export type { ObjectListOptions } from './store/maintenance/object-filter.ts';
-export type { OrphanOptions, OrphanReport } from './store/maintenance/orphans.ts';
+export type { OrphanOptions, OrphanReport } from './deletion/garbage/orphans.ts';
 export type { FoundRun, ObjectDescription, ObjectFilter, ObjectState } from './coordinator/coordinator.ts';
 export type { ObjectDeadline } from './coordinator/object-deadline.ts';
 export type { ObjectEntry } from './object/object-store.ts';

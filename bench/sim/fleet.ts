@@ -32,7 +32,7 @@ import { advanceTime, apply } from '../../src/coordinator/state/apply.ts';
 import { violations } from '../../src/coordinator/state/invariants.ts';
 import type { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { State } from '../../src/coordinator/state/state.ts';
-import { firstKept } from '../../src/retention/whole-runs.ts';
+import { firstKept } from '../../src/deletion/retention/whole-runs.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { EventQueue } from './event-queue.ts';
 import { FleetView } from './fleet-view.ts';

@@ -27,7 +27,7 @@ import { readPoint } from './read-point.ts';
 import { optionsFile } from '../store/directory/options-file.ts';
 import type { StorePaths } from '../store/directory/paths.ts';
 import { blocksOf, readSessions, type Sessions } from '../store/directory/sessions.ts';
-import { LANE } from '../store/recovery/open-log.ts';
+import { LANE } from '../wal/lanes.ts';
 import { unlessAborted } from '../errors/aborted.ts';
 import { checkProgress, invalid, optional } from '../errors/argument-checks.ts';
 import { warn } from '../errors/warnings.ts';

@@ -12,14 +12,12 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import type { FlushLane } from '../flush/scheduler.ts';
 import { LaneWords } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
-import { NOTHING_FLUSHED } from '../store/producers/lane-files.ts';
+import { LANE, lanesOf, NOTHING_FLUSHED } from '../wal/lanes.ts';
 import { readCleanMark } from '../wal/clean-mark.ts';
 import { LiveLane } from '../wal/live-lane.ts';
 import type { RecoveredLane } from '../wal/recovery.ts';
 import type { LanePlace } from '../wal/slot-files.ts';
 import { isBeingReplaced } from '../store/directory/wal-folder.ts';
-import { lanesOf } from '../store/recovery/lane-recovery.ts';
-import { LANE } from '../store/recovery/open-log.ts';
 import { walFailure } from '../store/tail/wal-failure.ts';
 
 /** Passes over all files without a turn of the event loop. */

@@ -42,7 +42,7 @@ import { mayBeRefusal } from '../store/ownership/ownership.ts';
 import { hasIdentity, STORE_FILE, writeIdentity } from '../store/directory/identity.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../store/directory/lock.ts';
 import { isDirectoryPath } from '../errors/argument-checks.ts';
-import { LANE } from '../store/recovery/open-log.ts';
+import { LANE } from '../wal/lanes.ts';
 import { RESTORE_MARK, STORE_NAMES, type StorePaths } from '../store/directory/paths.ts';
 import type { Fence } from '../base/fence.ts';
 import { fencedFileSystem } from '../base/fenced-file-system.ts';

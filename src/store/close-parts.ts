@@ -2,7 +2,7 @@
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { CallOrder } from '../stream/call-order.ts';
 import { closeAll } from './closing.ts';
-import type { Upkeep } from './maintenance/upkeep.ts';
+import type { Upkeep } from '../deletion/deletion.ts';
 import type { StoreParts } from './parts.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 

@@ -2,8 +2,8 @@
 import { compressionStats } from '../wal/compression-state.ts';
 import type { CoordinatorStats } from '../coordinator/coordinator.ts';
 import { NO_REQUESTS, partTally, type RequestTally } from '../object/request-tally.ts';
-import type { JanitorCounters } from './maintenance/janitor.ts';
-import type { OrphanReport } from './maintenance/orphans.ts';
+import type { JanitorCounters } from '../deletion/janitor.ts';
+import type { OrphanReport } from '../deletion/garbage/orphans.ts';
 import type { StoreParts } from './parts.ts';
 import type { MemoryStats, StoreStats } from './stats/stats.ts';
 

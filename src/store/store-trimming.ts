@@ -1,6 +1,6 @@
 /** Connects the trimming of a writable store to its readers, trackers, compaction and events. */
 import type { Removals } from '../read/removals.ts';
-import { Trimming } from './maintenance/trimming.ts';
+import { Trimming } from '../deletion/retention/trimming.ts';
 import type { LocalParts, SharedParts } from './parts.ts';
 import { tellTrim } from './store-events.ts';
 

@@ -14,7 +14,7 @@ import { committedTail } from './tail/committed-tail.ts';
 import { followedTail } from './tail/followed-streams.ts';
 import { WalTail } from './tail/wal-tail.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
-import type { Trimming } from './maintenance/trimming.ts';
+import type { Trimming } from '../deletion/retention/trimming.ts';
 
 /** What a store refuses, each by a coded error. */
 export interface StoreGuards {

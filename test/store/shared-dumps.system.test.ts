@@ -10,7 +10,7 @@ import { postgres } from '../../src/postgres.ts';
 import { TUNING } from '../../src/limits/compaction-options.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
-import { Collector } from '../../src/store/maintenance/collector.ts';
+import { Collector } from '../../src/deletion/garbage/collector.ts';
 import { atEnd } from '../support/at-end.ts';
 import { newSchema, openOn } from '../support/postgres-coordinators.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';

@@ -2,9 +2,9 @@
 import { Background } from '../../src/base/background.ts';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
-import { ClockTrust } from '../../src/retention/clock-trust.ts';
-import { Retention } from '../../src/retention/retention.ts';
-import { Trimming, type TrimmingHost } from '../../src/store/maintenance/trimming.ts';
+import { ClockTrust } from '../../src/deletion/retention/clock-trust.ts';
+import { Retention } from '../../src/deletion/retention/retention.ts';
+import { Trimming, type TrimmingHost } from '../../src/deletion/retention/trimming.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 
 export interface RetentionOf {

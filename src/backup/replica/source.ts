@@ -16,7 +16,7 @@ import { blocksOf, type Position } from '../sent-mark.ts';
 import type { StoreEnvironment } from '../../store/config/environment.ts';
 import { STORE_FILE } from '../../store/directory/identity.ts';
 import type { StorePaths } from '../../store/directory/paths.ts';
-import type { Collector } from '../../store/maintenance/collector.ts';
+import type { Collector } from '../../deletion/garbage/collector.ts';
 import type { OwnerGuard } from '../../store/ownership/owner-guard.ts';
 import type { StoreWriter } from '../../store/writer/store-writer.ts';
 import { recordsOf } from './record-count.ts';

@@ -22,7 +22,7 @@ import { StoreMemory } from '../config/store-memory.ts';
 import { prepareDirectory } from '../directory/birth.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
-import { ClockTrust } from '../../retention/clock-trust.ts';
+import { ClockTrust } from '../../deletion/retention/clock-trust.ts';
 import { JournalMoves } from '../../feeds/index/journal-moves.ts';
 import { guardedPool } from '../ownership/guarded-pool.ts';
 import type { CommonParts, LocalParts, WriterParts } from '../parts.ts';

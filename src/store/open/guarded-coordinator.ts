@@ -2,7 +2,7 @@
 import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { isReservationEnded } from '../../flush/scheduler.ts';
-import type { Collector } from '../maintenance/collector.ts';
+import type { Collector } from '../../deletion/garbage/collector.ts';
 import type { OpenedObjects } from './open-objects.ts';
 
 /** `isShared`: another process may have given a stream its deletion deadline. */

@@ -8,7 +8,7 @@ import { closingOnFailure } from '../closing.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import { keepsDumps, type Settings } from '../config/options.ts';
-import { Collector } from '../maintenance/collector.ts';
+import { Collector } from '../../deletion/garbage/collector.ts';
 import { isBlank } from '../ownership/foreign-segments.ts';
 import type { SharedParts } from '../parts.ts';
 import { UNLIMITED_ROOM } from '../space/disk-room.ts';

@@ -6,6 +6,7 @@ import type { RingGeometry } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import { takeCleanMark, writeCleanMark } from '../../wal/clean-mark.ts';
+import { flushedOf } from '../../wal/lanes.ts';
 import { recoverLane } from '../../wal/recovery.ts';
 import { createEmptyLane } from '../../wal/slot-files.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
@@ -56,11 +57,4 @@ async function make(files: LaneFiles): Promise<ServedLane> {
   // Before the WAL worker and the view of the lane look at it; its producer comes later, and sets the same.
   new LaneWords(ring).reset(start.blockSequence);
   return { lane, ring, geometry, start, released: start.slotSequence - 1 };
-}
-
-export const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
-
-/** The last filling of a lane that is in segments. */
-export async function flushedOf(coordinator: Coordinator, lane: number): Promise<LaneStart> {
-  return (await coordinator.flushedSlots()).find((slot) => slot.lane === lane) ?? NOTHING_FLUSHED;
 }

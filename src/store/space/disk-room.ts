@@ -10,7 +10,7 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-sto
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import { ALLOWANCE_BYTES, Collector } from '../maintenance/collector.ts';
+import { ALLOWANCE_BYTES, Collector } from '../../deletion/garbage/collector.ts';
 import type { OwnerGuard } from '../ownership/owner-guard.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 import { ReserveSize } from './reserve-size.ts';

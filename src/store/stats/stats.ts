@@ -9,9 +9,9 @@ import type { CacheCounters } from '../../object/caching-object-store.ts';
 import type { RequestTally } from '../../object/request-tally.ts';
 import type { WalCompressionStats } from '../../wal/compression-state.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
-import type { OwnershipStats } from '../maintenance/collector.ts';
-import type { JanitorCounters } from '../maintenance/janitor.ts';
-import type { OrphanReport } from '../maintenance/orphans.ts';
+import type { OwnershipStats } from '../../deletion/garbage/collector.ts';
+import type { JanitorCounters } from '../../deletion/janitor.ts';
+import type { OrphanReport } from '../../deletion/garbage/orphans.ts';
 import type { ProducerStats } from '../producers/producers.ts';
 import type { TrackingStats } from '../../tracking/trackers.ts';
 

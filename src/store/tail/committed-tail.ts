@@ -7,7 +7,7 @@ import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { StoredEnd, UnflushedTotals } from '../../read/stream-info.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
 import type { StreamState, StreamTail } from '../../stream/tail.ts';
-import type { Trimming } from '../maintenance/trimming.ts';
+import type { Trimming } from '../../deletion/retention/trimming.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
 
 export interface CommittedTailParts {

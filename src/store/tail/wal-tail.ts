@@ -9,7 +9,7 @@ import type { StreamMarks } from '../../read/stream-marks.ts';
 import { Truncations } from '../../read/truncations.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import type { StreamState, StreamTail, Truncation } from '../../stream/tail.ts';
-import type { Trimming } from '../maintenance/trimming.ts';
+import type { Trimming } from '../../deletion/retention/trimming.ts';
 import type { RecoveredStream } from '../recovery/recovered-streams.ts';
 import type { LocalWriter } from '../writer/local-writer.ts';
 import type { UnflushedMemory } from '../writer/store-writer.ts';

@@ -97,7 +97,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a standby claims the replica to repair a consumer',
-    file: 'src/store/maintenance/upkeep.ts',
+    file: 'src/deletion/deletion.ts',
     source: 'replica?.isStandby !== true',
     replacement: 'true',
     breaks: 'a standby can end without affecting the writer',

@@ -112,11 +112,11 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'retention by the wall clock',
-    file: 'src/retention/retention.ts',
+    file: 'src/deletion/retention/retention.ts',
     source: `Math.min(await coordinator.coordinatorTime(), this.#clock.now())`,
     replacement: 'this.#clock.now()',
     breaks: "no record expires before its time by the coordinator's clock",
-    caughtBy: test('retention/retention', "a process whose clock is ahead goes by the coordinator's"),
+    caughtBy: test('deletion/retention/retention', "a process whose clock is ahead goes by the coordinator's"),
   },
   {
     name: 'retention trims after a truncation',

@@ -1,7 +1,7 @@
 /** Bugs of `retention.deleteWhenEmpty`. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const SUITE = 'store/maintenance/emptied';
+const SUITE = 'deletion/retention/emptied';
 const GUARD = {
   file: 'src/store/open-streams.ts',
   breaks: 'an append that races with the deletion of an emptied stream is stored or refused',

@@ -14,7 +14,7 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
     source: `if (served?.mode !== 'direct') file.syncSync();`,
     replacement: `if (served === undefined) file.syncSync();`,
     breaks: ERASED,
-    caughtBy: test('store/writer/wal-erasure', 'however long the flush interval, with direct I/O false'),
+    caughtBy: test('deletion/wal/wal-erasure', 'however long the flush interval, with direct I/O false'),
   },
   {
     name: 'erasure of an idle lane without a sync',
@@ -30,7 +30,7 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
     source: `lane.rewrites !== true && holds(`,
     replacement: `holds(`,
     breaks: ERASED,
-    caughtBy: test('store/writer/wal-erasure', 'again after a failed sync has left its zeros in the page cache only'),
+    caughtBy: test('deletion/wal/wal-erasure', 'again after a failed sync has left its zeros in the page cache only'),
   },
   {
     name: 'erasure skips what it cannot read',
@@ -72,7 +72,7 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
     source: `if (flushed.blockSequence >= start.blockSequence - 1) return [];`,
     replacement: `if (flushed.blockSequence <= start.blockSequence - 1) return [];`,
     breaks: ACKNOWLEDGED,
-    caughtBy: test('store/writer/wal-erasure', 'leaves recovered records alone until they are flushed'),
+    caughtBy: test('deletion/wal/wal-erasure', 'leaves recovered records alone until they are flushed'),
   },
   {
     name: 'erasure writes its witness into a reused slot',
@@ -88,7 +88,7 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
     source: `FIRST_BLOCK_POSITION + (index === witnessIndex ? PAGE_BYTES : 0)`,
     replacement: `FIRST_BLOCK_POSITION`,
     breaks: OUTDATED,
-    caughtBy: test('store/writer/wal-erasure', 'keeps the proof that a manifest is outdated'),
+    caughtBy: test('deletion/wal/wal-erasure', 'keeps the proof that a manifest is outdated'),
   },
   {
     name: 'erasure extends a file to the size of its slot',

@@ -7,7 +7,7 @@ import { suite, test, type TestContext } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
 import { formatObjectKey } from '../../../src/coordinator/object-key.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
-import { Collector } from '../../../src/store/maintenance/collector.ts';
+import { Collector } from '../../../src/deletion/garbage/collector.ts';
 import { openIn } from '../../../src/store/open/open.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { MillraceError } from '../../../src/errors/millrace-error.ts';

@@ -1,0 +1,164 @@
+/**
+ * The slow way to garbage: lists the object store and looks for objects that the coordinator does not know. Every
+ * object is known from before its first byte until after its deletion, so there should be none; a writer that stopped
+ * for hours and then went on, or metadata restored from a backup, may leave some.
+ */
+import type { SteadyTime } from '../../base/clock.ts';
+import type { Coordinator } from '../../coordinator/coordinator.ts';
+import { flag, shown } from '../../errors/argument-checks.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { checkOptionNames } from '../../errors/option-names.ts';
+import { checkedDelete } from '../../object/checked-delete.ts';
+import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
+import { type DurationInput, toMilliseconds } from '../../units/values.ts';
+import { unfinishedBefore } from '../janitor.ts';
+
+/** How orphans are looked for. */
+export interface OrphanOptions {
+  /** Only report. Default false. */
+  readonly dryRun?: boolean;
+  /**
+   * Milliseconds since an object was written until it may be an orphan; at least an hour. Must be more than the age of
+   * any backup that the coordinator's metadata was restored from: what was written after it looks like an orphan.
+   * Default 24 hours.
+   */
+  readonly minAge?: DurationInput;
+}
+
+/** What a search for orphans found, and did. */
+export interface OrphanReport {
+  /** Objects of this store that its coordinator does not know, older than `minAge`. */
+  readonly orphans: number;
+  /** Their size in all. */
+  readonly orphanBytes: number;
+  /** How many of them are certainly gone now; none after a dry run. */
+  readonly deleted: number;
+  /** Why the others are still there; absent if none are, and after a dry run. */
+  readonly deletionError?: MillraceError;
+  /** The first thousand of them, in the order of their keys. */
+  readonly listed: readonly ObjectEntry[];
+  /** Unknown objects that are too young to be judged. */
+  readonly young: number;
+  /** Keys of unknown objects, a thousand at most, that are not, or not recognisably, of this store: never deleted. */
+  readonly foreign: readonly string[];
+  /** Objects in the making that nobody makes any more: deleted, or after a dry run found. */
+  readonly unfinished: number;
+  /** Why objects in the making could not be listed or removed, such as a missing permission; absent if they could. */
+  readonly unfinishedSkipped?: string;
+  /** Objects in the object store. */
+  readonly objects: number;
+}
+
+const OPTION_NAMES: ReadonlySet<string> = new Set(['dryRun', 'minAge']);
+const ORPHAN_AGE_DEFAULT: number = 24 * 3_600_000;
+const ORPHAN_AGE_MIN = 3_600_000;
+/** Keys of one question to the coordinator, and of one deletion. */
+const BATCH = 1_000;
+const NAMED_MAX = 1_000;
+/** S3 cannot limit the permission to list uploads to a prefix, not every server lists them, and a copy may not. */
+const SWEEP_REFUSALS: ReadonlySet<string> = new Set([
+  'ERR_MILLRACE_REFUSED',
+  'ERR_MILLRACE_UNSUPPORTED',
+  'ERR_MILLRACE_NOT_OWNER',
+]);
+
+export interface OrphanSearch {
+  readonly coordinator: Coordinator;
+  readonly objects: ObjectStore;
+  readonly storeId: Uint8Array;
+  /** Kept since before what may be in the making was begun. */
+  readonly time: SteadyTime;
+  /** The objects that say who owns the location are left out. */
+  readonly isOwnershipKey: (key: string) => boolean;
+  /** Only the store's own segments can be orphans. */
+  readonly isSegmentOf: (objects: ObjectStore, storeId: Uint8Array, entry: ObjectEntry) => Promise<boolean>;
+}
+
+/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` for an age that is not safe. */
+export async function removeOrphans(search: OrphanSearch, options: OrphanOptions = {}): Promise<OrphanReport> {
+  checkOptionNames(options, OPTION_NAMES, 'removeOrphans');
+  const dryRun = flag('dryRun', options.dryRun);
+  const minAge = options.minAge === undefined ? ORPHAN_AGE_DEFAULT : toMilliseconds('minAge', options.minAge);
+  if (!(Number.isFinite(minAge) && minAge >= ORPHAN_AGE_MIN)) {
+    throw new MillraceError(
+      'ERR_MILLRACE_INVALID_ARGUMENT',
+      `minAge must be at least ${ORPHAN_AGE_MIN} ms, not ${shown(minAge)}: newer objects may still be committed`,
+    );
+  }
+  const { coordinator, objects, isOwnershipKey } = search;
+  await coordinator.refresh();
+  const now = await coordinator.coordinatorTime();
+  const found = new Findings(search, dryRun, now - minAge);
+  let batch: ObjectEntry[] = [];
+  for await (const entry of objects.list()) {
+    if (isOwnershipKey(entry.key) || batch.push(entry) < BATCH) continue;
+    await found.judge(batch);
+    batch = [];
+  }
+  await found.judge(batch);
+  try {
+    return found.report(await objects.removeUnfinished(unfinishedBefore(now, search.time), dryRun));
+  } catch (error) {
+    if (!isMillraceError(error) || !SWEEP_REFUSALS.has(error.code)) throw error;
+    return { ...found.report(0), unfinishedSkipped: error.message };
+  }
+}
+
+class Findings {
+  readonly #search: OrphanSearch;
+  readonly #dryRun: boolean;
+  readonly #writtenBefore: number;
+  readonly #listed: ObjectEntry[] = [];
+  readonly #foreign: string[] = [];
+  #objects = 0;
+  #orphans = 0;
+  #orphanBytes = 0;
+  #deleted = 0;
+  #young = 0;
+  #deletionError: MillraceError | undefined;
+
+  constructor(search: OrphanSearch, dryRun: boolean, writtenBefore: number) {
+    this.#search = search;
+    this.#dryRun = dryRun;
+    this.#writtenBefore = writtenBefore;
+  }
+
+  async judge(entries: readonly ObjectEntry[]): Promise<void> {
+    const { coordinator, objects, storeId, isSegmentOf } = this.#search;
+    this.#objects += entries.length;
+    // Asked after the listing: an object that was reserved meanwhile is known by now.
+    const classes = await coordinator.classifyKeys(entries.map(({ key }) => key));
+    const orphans: ObjectEntry[] = [];
+    for (const [index, entry] of entries.entries()) {
+      const found = classes[index];
+      if (found !== 'unknown' && found !== 'gone') continue;
+      if (entry.modifiedAt >= this.#writtenBefore) this.#young += 1;
+      else if (await isSegmentOf(objects, storeId, entry)) orphans.push(entry);
+      else if (this.#foreign.length < NAMED_MAX) this.#foreign.push(entry.key);
+    }
+    this.#orphans += orphans.length;
+    for (const orphan of orphans) {
+      this.#orphanBytes += orphan.bytes;
+      if (this.#listed.length < NAMED_MAX) this.#listed.push(orphan);
+    }
+    if (this.#dryRun || orphans.length === 0) return;
+    const keys = orphans.map(({ key }) => key);
+    const { gone, error } = await checkedDelete(objects, keys);
+    this.#deleted += gone.length;
+    this.#deletionError ??= error;
+  }
+
+  report(unfinished: number): OrphanReport {
+    return {
+      orphans: this.#orphans,
+      orphanBytes: this.#orphanBytes,
+      deleted: this.#deleted,
+      ...(this.#deletionError === undefined ? {} : { deletionError: this.#deletionError }),
+      listed: this.#listed,
+      young: this.#young,
+      foreign: this.#foreign,
+      unfinished,
+      objects: this.#objects,
+    };
+  }
+}

@@ -1,0 +1,41 @@
+/** What is still stored although its deletion deadline has passed. */
+import { Slicer } from '../base/slices.ts';
+import { deadlineOf } from '../compaction/view/deadlines.ts';
+import type { CompactionSettings } from '../compaction/common/settings.ts';
+import { ViewLoader } from '../compaction/view/view-loader.ts';
+import { pagesOfStreams } from '../coordinator/select-streams.ts';
+import { expiredPrefixes, type RecordSource } from './retention/retained.ts';
+
+const STREAM_WORK = 16;
+
+/** The size of the segments that may hold such records. Of expired records not yet trimmed, the oldest segment. */
+export async function overdueBytes(source: RecordSource, settings: CompactionSettings): Promise<number> {
+  const { coordinator, segments } = source;
+  const views = new ViewLoader(coordinator, settings, (key, keep) => segments.footer(key, keep), true);
+  const { now, objects, shortestDeadline } = await views.load(false, true);
+  const expired = shortestDeadline === Infinity ? new Set() : await expiredObjects(source, now);
+  const garbage = await coordinator.listObjects({ state: 'deleting' });
+  const overdue = [
+    ...objects.filter((object) => deadlineOf(object) < now || expired.has(object.key)),
+    ...garbage.filter(({ rewriteBy = Infinity }) => rewriteBy < now),
+  ];
+  return overdue.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+async function expiredObjects(source: RecordSource, now: number): Promise<Set<string>> {
+  const { coordinator } = source;
+  const [expired, slicer] = [new Set<string>(), new Slicer()];
+  for await (const page of pagesOfStreams(coordinator, await coordinator.dueStreams('records'))) {
+    for (const { streamId, config } of page) {
+      await slicer.spend(STREAM_WORK);
+      const life = (config.retention.maxAge ?? Infinity) + (config.deletionDeadline ?? Infinity);
+      if (life === Infinity) continue;
+      try {
+        for await (const { objectKey } of expiredPrefixes(source, streamId, now - life, now)) expired.add(objectKey);
+      } catch {
+        // A segment that cannot be read is reported as a problem.
+      }
+    }
+  }
+  return expired;
+}

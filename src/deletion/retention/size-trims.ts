@@ -1,0 +1,86 @@
+/**
+ * Finds where `retention.maxBytes` cuts a merged run. Removing whole runs is not enough, for merges join a
+ * slow stream's oldest records to its newest.
+ */
+import { inSlices, Slicer, visit } from '../../base/slices.ts';
+import { textBytes } from '../../base/write-text.ts';
+import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
+import { CUT_ABOVE } from '../../coordinator/oversized.ts';
+import type { RecordBatch } from '../../record/record-batch.ts';
+import { BatchMemory } from '../../record/record-index.ts';
+import type { StreamConfig } from '../../record/stream-config.ts';
+import { type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
+
+/** What reading a run has shown. It holds while the stream starts at `offset` of that object. */
+interface Cut extends RetainedFrom {
+  /** What the coordinator counts beyond the records behind the first readable one. */
+  readonly sparedBytes: number;
+}
+
+export class SizeCuts {
+  readonly #source: RecordSource;
+  /** By stream id. The coordinator may name a stream until its run is rewritten, but it is not read again for that. */
+  #cuts = new Map<number, Cut>();
+  readonly #slicer = new Slicer();
+
+  constructor(source: RecordSource) {
+    this.#source = source;
+  }
+
+  /** The streams to call `find` for. */
+  async due(): Promise<OversizedStream[]> {
+    const [due, cuts] = [new Array<OversizedStream>(), new Map<number, Cut>()];
+    const judge = (stream: OversizedStream): void => {
+      const cut = this.#cuts.get(stream.streamId);
+      const holds = cut?.objectKey === stream.objectKey && cut.offset === stream.firstOffset;
+      if (holds && stream.userBytes - cut.sparedBytes <= CUT_ABOVE * stream.maxBytes) cuts.set(stream.streamId, cut);
+      else due.push(stream);
+    };
+    await inSlices(visit(await this.#source.coordinator.oversizedStreams(), 0.5, judge));
+    this.#cuts = cuts;
+    return due;
+  }
+
+  /** The last record of the oldest run from which on the stream holds `maxBytes`; `undefined` if it starts there. */
+  async find(stream: OversizedStream, { retention }: StreamConfig): Promise<RetainedFrom | undefined> {
+    const { streamId, maxBytes, objectKey, firstOffset } = stream;
+    if (maxBytes !== retention.maxBytes) return undefined;
+    let oldest: { run: FoundRun; from: number; epoch: number } | undefined;
+    let [countedBytes, laterBytes] = [0, 0];
+    for await (const found of runsOf(this.#source.coordinator, streamId)) {
+      const { run, from } = found;
+      await this.#slicer.spend(1);
+      countedBytes += run.userBytes;
+      if (oldest === undefined) oldest = run.records > 0 ? found : undefined;
+      // A merge came in between, so records would count twice.
+      else if (run.firstOffset < from) return undefined;
+      // How much is left of a truncated run is not known.
+      else if (run.endOffset === run.nextOffset) laterBytes += run.userBytes;
+    }
+    if (oldest?.run.objectKey !== objectKey) return undefined;
+    const { offset = firstOffset, behindBytes } = await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes);
+    const cut = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
+    this.#cuts.set(streamId, cut);
+    return offset > firstOffset ? cut : undefined;
+  }
+
+  /** Reads backwards until it has `bytes` and a record. Returns the record's offset, and the bytes behind it. */
+  async #suffix(run: FoundRun, from: number, bytes: number): Promise<{ offset?: number; behindBytes: number }> {
+    let behindBytes = 0;
+    for await (const batch of this.#source.segments.scan(run, from, { reverse: true, memory: new BatchMemory() })) {
+      for (let index = batch.length - 1; index >= 0; index -= 1) {
+        const withRecord = behindBytes + userBytesOf(batch, index);
+        if (withRecord >= bytes) return { offset: batch.offset(index), behindBytes };
+        behindBytes = withRecord;
+      }
+      await this.#slicer.spend(40 + batch.length / 4);
+    }
+    return { behindBytes };
+  }
+}
+
+export function userBytesOf(batch: RecordBatch, index: number): number {
+  let bytes = (batch.key(index)?.length ?? 0) + (batch.value(index)?.length ?? 0);
+  for (const [name, value] of batch.headers(index)) bytes += textBytes(name) + (value?.length ?? 0);
+  return bytes;
+}

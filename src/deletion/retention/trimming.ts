@@ -1,0 +1,105 @@
+/**
+ * Moves log starts: by retention and by hand. Retention leaves out streams that are being truncated, for it must never
+ * pass the offset where a truncation in the ring lets its stream go on: the flush could not commit that any more.
+ */
+import { Slicer } from '../../base/slices.ts';
+import { type Coordinator, ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
+import { unlessGone } from '../../coordinator/unless-gone.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { Trim } from './retained.ts';
+import type { RetentionTurns } from './retention.ts';
+import { TRIM_WORK, TrimTurns } from './trim-turns.ts';
+
+export interface TrimmingHost {
+  readonly coordinator: Coordinator;
+  /** Whether the stream has a truncation in the ring that is in no segment yet. */
+  readonly hasTruncations: (streamId: number) => boolean;
+  /** The log of the stream starts at `firstOffset` now, and not before unless `moved`. */
+  readonly trimmed: (streamId: number, firstOffset: number, moved: boolean) => Promise<void>;
+}
+
+export class Trimming implements RetentionTurns {
+  readonly #host: TrimmingHost;
+  readonly #turns = new TrimTurns();
+  /** Streams with a truncation under way, which may not be in the ring yet. */
+  readonly #truncating = new Set<number>();
+  /** Streams that were trimmed ahead of a flush. */
+  readonly #unflushed = new Set<number>();
+
+  constructor(host: TrimmingHost) {
+    this.#host = host;
+  }
+
+  /** Whether no log start is being moved, so that the host has been told of every move. */
+  get isSettled(): boolean {
+    return this.#turns.isIdle;
+  }
+
+  /** Runs `work` after the trims and truncations under way, while no log start moves. */
+  exclusively<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.afterCalls(work);
+  }
+
+  /** Runs `move`, which raises the log start of the stream, in its turn. Only that stream waits for `ready`. */
+  trim(streamId: number, move: () => Promise<Trimmed>, ready?: Promise<unknown>): Promise<void> {
+    const { coordinator, hasTruncations, trimmed } = this.#host;
+    return this.#turns.inLine(streamId, async () => {
+      if (ready !== undefined) await ready;
+      await this.#turns.together(async () => {
+        const before = await coordinator.findRuns(streamId, 0, ONE_RUN);
+        const isCut = hasTruncations(streamId);
+        const { firstOffset } = await move();
+        if (isCut || firstOffset > before.nextOffset) this.#unflushed.add(streamId);
+        await trimmed(streamId, firstOffset, firstOffset > before.firstOffset);
+      });
+    });
+  }
+
+  /** Runs `cut` while the stream's log start stays. It may wait for room in the ring, and holds up no other stream. */
+  truncate(streamId: number, cut: () => Promise<void>): Promise<void> {
+    return this.#turns.inLine(streamId, async () => {
+      await this.#turns.together(async () => this.#truncating.add(streamId));
+      await cut().finally(() => this.#truncating.delete(streamId));
+    });
+  }
+
+  /** For the commit of a truncation, which it shares with other streams. */
+  together<T>(commit: () => Promise<T>): Promise<T> {
+    return this.#turns.together(commit);
+  }
+
+  #isTruncated(streamId: number): boolean {
+    return this.#truncating.has(streamId) || this.#host.hasTruncations(streamId);
+  }
+
+  alone<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.alone(work);
+  }
+
+  async trimUnlessChanged({ stream: { streamId, config }, offset, epoch }: Trim): Promise<boolean> {
+    if (this.#isTruncated(streamId)) return false;
+    try {
+      const { firstOffset } = await this.#host.coordinator.trim(streamId, offset, { epoch, config });
+      await this.#host.trimmed(streamId, firstOffset, true);
+      return true;
+    } catch (error) {
+      if (isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) return false;
+      if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return false;
+      throw error;
+    }
+  }
+
+  /** Repeats `trimmed` for the trims that a flush has completed: their runs may now be held for tracking alone. */
+  async finishTrims(): Promise<void> {
+    const { coordinator, trimmed } = this.#host;
+    const slicer = new Slicer();
+    for (const streamId of this.#unflushed) {
+      await slicer.spend(TRIM_WORK);
+      if (this.#isTruncated(streamId)) continue;
+      const found = await unlessGone(coordinator.findRuns(streamId, 0, ONE_RUN), undefined);
+      if (found !== undefined && found.firstOffset > found.nextOffset) continue;
+      this.#unflushed.delete(streamId);
+      if (found !== undefined) await trimmed(streamId, found.firstOffset, false);
+    }
+  }
+}
