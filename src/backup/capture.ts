@@ -14,11 +14,11 @@ import { LaneWords } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { LANE, lanesOf, NOTHING_FLUSHED } from '../wal/lanes.ts';
 import { readCleanMark } from '../wal/clean-mark.ts';
-import { LiveLane } from '../wal/live-lane.ts';
+import { LiveLane } from '../read-only/wal/live-lane.ts';
 import type { RecoveredLane } from '../wal/recovery.ts';
 import type { LanePlace } from '../wal/slot-files.ts';
 import { isBeingReplaced } from '../store/directory/wal-folder.ts';
-import { walFailure } from '../store/tail/wal-failure.ts';
+import { walFailure } from '../read-only/wal/wal-failure.ts';
 
 /** Passes over all files without a turn of the event loop. */
 const PASSES_AT_ONCE = 8;

@@ -66,3 +66,7 @@ export function slotBase(geometry: RingGeometry, slotSequence: number): number {
 export function blockPayloadMax(geometry: RingGeometry, blockHeaderBytes: number): number {
   return geometry.slotBytes - FIRST_BLOCK_POSITION - blockHeaderBytes;
 }
+
+export function sameGeometry(left: RingGeometry, right: RingGeometry): boolean {
+  return left.slots === right.slots && left.slotBytes === right.slotBytes;
+}

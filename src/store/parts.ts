@@ -27,7 +27,7 @@ import type { RecoveredStream } from './recovery/recovered-streams.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
 import type { Bystander } from '../backup/replica/bystander.ts';
 import type { Replica } from '../backup/replica/replica.ts';
-import type { FollowedLog } from './tail/followed-log.ts';
+import type { FollowedLog } from '../read-only/wal/followed-log.ts';
 import type { LocalWriter } from './writer/local-writer.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 

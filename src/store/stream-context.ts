@@ -11,7 +11,7 @@ import type { ExitFlush } from '../offsets/exit-flush.ts';
 import { Offsets } from '../offsets/offsets.ts';
 import type { StoreParts } from './parts.ts';
 import { committedTail } from './tail/committed-tail.ts';
-import { followedTail } from './tail/followed-streams.ts';
+import { followedTail } from '../read-only/wal/followed-streams.ts';
 import { WalTail } from './tail/wal-tail.ts';
 import type { StoreWriter } from './writer/store-writer.ts';
 import type { Trimming } from '../deletion/retention/trimming.ts';

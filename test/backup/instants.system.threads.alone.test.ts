@@ -12,7 +12,7 @@ import { readIdentity } from '../../src/store/directory/identity.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { systemClock } from '../../src/base/clock.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
-import { LiveLane } from '../../src/wal/live-lane.ts';
+import { LiveLane } from '../../src/read-only/wal/live-lane.ts';
 import { goldenPath } from '../golden/fixtures.ts';
 import { coded, listing, numbered, StoreFolder, texts } from '../support/test-store.ts';
 

@@ -10,7 +10,7 @@ import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { comparisonWith } from '../../src/backup/descent.ts';
 import { flushedInstant } from '../../src/backup/instants.ts';
 import { factsOf } from '../../src/coordinator/manifest/image.ts';
-import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import { openFollowingCoordinator } from '../../src/read-only/manifest/following-ledger.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';
 import { verifyObjects } from '../../src/store/maintenance/verify.ts';
 import {
@@ -97,11 +97,10 @@ test('cut off at any step, the target holds whole backups only, and the next one
   const fileSystem = new NodeFileSystem();
   const storeId = readIdentity(fileSystem, folder.dir);
   assert.ok(storeId !== undefined);
-  const coordinator = await openEmbeddedCoordinator({
+  const coordinator = await openFollowingCoordinator({
     fileSystem,
     directory: folder.path('manifest'),
     storeId,
-    readOnly: true,
   });
   t.after(() => coordinator.close());
   const objects = new DirectoryObjectStore({ root: folder.path('objects') });

@@ -9,6 +9,7 @@ import {
   type EmbeddedCoordinatorOptions,
 } from '../../src/coordinator/embedded-coordinator.ts';
 import { manifestFileName, type ManifestFileKind } from '../../src/coordinator/manifest/format.ts';
+import { openFollowingCoordinator } from '../../src/read-only/manifest/following-ledger.ts';
 import { EVERYTHING, mergedOutput, PLAIN, sampleCommit, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { asShared } from '../../src/testing/memory-coordinator.ts';
 
@@ -23,9 +24,10 @@ export function pathOf(fileNumber: number, kind: ManifestFileKind): string {
 
 export function openOver(
   fileSystem: FileSystem,
-  more: Partial<EmbeddedCoordinatorOptions> = {},
+  more: Partial<EmbeddedCoordinatorOptions & { readOnly: boolean; isDiskless: boolean }> = {},
 ): Promise<LocalCoordinator & SharedCoordinator> {
-  return openEmbeddedCoordinator({
+  const open = more.readOnly === true ? openFollowingCoordinator : openEmbeddedCoordinator;
+  return open({
     fileSystem,
     directory: DIRECTORY,
     storeId: STORE_ID,

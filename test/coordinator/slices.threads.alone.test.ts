@@ -5,7 +5,7 @@ import { ManualClock } from '../../src/base/clock.ts';
 import { inSlices, type Sliced } from '../../src/base/slices.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import type { LocalCoordinator, EmbeddedCoordinatorOptions } from '../../src/coordinator/embedded-coordinator.ts';
-import { FollowingLedger } from '../../src/coordinator/following-ledger.ts';
+import { FollowingLedger } from '../../src/read-only/manifest/following-ledger.ts';
 import { StateGate } from '../../src/coordinator/state-gate.ts';
 import { heapBytesOf } from '../../src/coordinator/state/stream-limit.ts';
 import {

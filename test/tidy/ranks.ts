@@ -14,7 +14,7 @@ const RANKS: readonly (readonly string[])[] = [
   ['tracking'],
   ['publishers'],
   ['stream'],
-  ['feeds'],
+  ['feeds', 'read-only'],
   ['offsets'],
   ['deletion'],
   ...['directory', 'threads', 'config', 'ownership', 'maintenance', 'producers'].map((name) => [`store/${name}`]),

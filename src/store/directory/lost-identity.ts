@@ -7,7 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { readFileAtSync, TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
-import { openEmbeddedCoordinator } from '../../coordinator/embedded-coordinator.ts';
+import { openFollowingCoordinator } from '../../read-only/manifest/following-ledger.ts';
 import { hasStreamsOrFeeds } from '../../coordinator/select-streams.ts';
 import {
   BLOCK_FIELD,
@@ -84,7 +84,7 @@ async function manifestInUse(fileSystem: FileSystem, clock: Clock, directory: st
   readFileAtSync(fileSystem, path, head);
   const storeId = head.slice(BLOCK_FIELD.storeId, BLOCK_FIELD.storeId + STORE_ID_BYTES);
   try {
-    const coordinator = await openEmbeddedCoordinator({ fileSystem, directory, storeId, clock, readOnly: true });
+    const coordinator = await openFollowingCoordinator({ fileSystem, directory, storeId, clock });
     const [hasStreams, objects] = [await hasStreamsOrFeeds(coordinator), await coordinator.listObjects({})];
     await coordinator.close();
     return hasStreams || objects.length > 0 ? path : undefined;

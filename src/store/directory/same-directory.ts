@@ -5,7 +5,7 @@ import { agree, type Facts } from '../../base/facts.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { systemPlatform } from '../../base/platform.ts';
 import { readFileAtSync } from '../../base/whole-file.ts';
-import { replacedError } from '../../coordinator/manifest/continuity.ts';
+import { replacedError } from '../../read-only/manifest/continuity.ts';
 import { readFailure } from '../../coordinator/manifest/failures.ts';
 import type { HeldDirectory } from '../../coordinator/manifest/place.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';

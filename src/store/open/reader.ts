@@ -1,16 +1,17 @@
 /** Assembles a read-only store, which has no lock, no pool and no writer. */
 import { resolve } from 'node:path';
 import type { CoordinatorComponent } from '../../coordinator/component.ts';
-import { FollowingLedger } from '../../coordinator/following-ledger.ts';
+import { FollowingLedger } from '../../read-only/manifest/following-ledger.ts';
 import { closingOnFailure } from '../closing.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { optionsFile } from '../directory/options-file.ts';
 import { holdDirectory } from '../directory/same-directory.ts';
+import { isBeingReplaced } from '../directory/wal-folder.ts';
 import type { ReaderParts } from '../parts.ts';
 import { Store } from '../store.ts';
-import { FollowedLog } from '../tail/followed-log.ts';
-import { FollowedStreams } from '../tail/followed-streams.ts';
+import { FollowedLog } from '../../read-only/wal/followed-log.ts';
+import { FollowedStreams } from '../../read-only/wal/followed-streams.ts';
 import { backupSubject, beginOpening, commonParts, coordinatorOver, type Opening, sharedPaths } from './common.ts';
 import { type StoreDirectory, withReadOnlyDirectory } from './open-directory.ts';
 import { openObjects } from './open-objects.ts';
@@ -57,7 +58,8 @@ async function follow(opening: Opening, directory: StoreDirectory, reopen: () =>
   const location = await openObjects({ ...opening, coordinator, directory }, paths);
   const common = commonParts(opening, timed, location);
   const local = { ...backupSubject(environment, directory, coordinator, location), reopen };
-  const followed = local.log && new FollowedLog(local.log, new FollowedStreams(common.followers, common));
+  const isReplacing = (): boolean => isBeingReplaced(fileSystem, paths.wal);
+  const followed = local.log && new FollowedLog(local.log, new FollowedStreams(common.followers, common), isReplacing);
   if (followed !== undefined) await ledger.followLog(followed);
   return new Store({ ...common, shared: false, local, followed } satisfies ReaderParts).ready();
 }

@@ -1,16 +1,10 @@
 /** What a store needs of its writing side, whether a WAL or the object store makes appends durable. */
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushScheduler } from '../../flush/scheduler.ts';
-import type { Memtable } from '../../memtable/memtable.ts';
 import type { Lane } from '../../append/lane.ts';
 import type { Trackers } from '../../tracking/trackers.ts';
 import type { LaneRing } from '../../wal/growing-file.ts';
-
-/** Frames that are in no segment, and how far they are durable. */
-export interface UnflushedMemory {
-  readonly memtable: Memtable;
-  readonly durableEnd: number;
-}
+import type { UnflushedMemory } from '../../stream/tail-in-memory.ts';
 
 export interface StoreWriter {
   readonly lane: Lane;

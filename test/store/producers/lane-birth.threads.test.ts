@@ -6,7 +6,7 @@ import { systemClock } from '../../../src/base/clock.ts';
 import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
 import { systemRandom } from '../../../src/base/random.ts';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
-import { openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
+import { openFollowingCoordinator } from '../../../src/read-only/manifest/following-ledger.ts';
 import { isMillraceError } from '../../../src/index.ts';
 import { readIdentity } from '../../../src/store/directory/identity.ts';
 import { makeLane } from '../../../src/store/producers/lane-files.ts';
@@ -64,7 +64,7 @@ async function makeLaneUntil(dir: string, lane: number, renames: number): Promis
   const storeId = readIdentity(fileSystem, dir);
   assert.ok(storeId !== undefined);
   const place = { directory: join(dir, 'manifest'), storeId, clock: systemClock, random: systemRandom };
-  const coordinator = await openEmbeddedCoordinator({ fileSystem, readOnly: true, ...place });
+  const coordinator = await openFollowingCoordinator({ fileSystem, ...place });
   const dying = new RecordingFileSystem();
   const end = (): void => {
     if (dying.count('rename') > renames) throw new Error('the process ended');

@@ -1,10 +1,10 @@
 /** A read-only store beside a writer whose streams move between lanes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { attachProducer } from '../../../src/index.ts';
-import { systemEnvironment } from '../../../src/store/config/environment.ts';
-import { openReader } from '../../support/stepped-reader.ts';
-import { StoreFolder, texts } from '../../support/test-store.ts';
+import { attachProducer } from '../../src/index.ts';
+import { systemEnvironment } from '../../src/store/config/environment.ts';
+import { openReader } from '../support/stepped-reader.ts';
+import { StoreFolder, texts } from '../support/test-store.ts';
 
 test('a reader follows a stream and its consumer into the lane of a producer and back', async (t) => {
   const folder = new StoreFolder(t);

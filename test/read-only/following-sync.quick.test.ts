@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { openOver, pathOf } from './fixture.ts';
+import { openOver, pathOf } from '../coordinator/fixture.ts';
 
 const READER = { readOnly: true, isDiskless: true };
 

@@ -2,17 +2,16 @@
 import { dirname } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
 import { inSlices } from '../../base/slices.ts';
-import type { LogFollower } from '../../coordinator/following-ledger.ts';
-import { replacedError } from '../../coordinator/manifest/continuity.ts';
+import type { LogFollower } from '../manifest/following-ledger.ts';
+import { replacedError } from '../manifest/continuity.ts';
 import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { LaneStart } from '../../ring/producer.ts';
 import { watchCleanMark } from '../../wal/clean-mark.ts';
-import { LaneFollower } from '../../wal/lane-follower.ts';
+import { LaneFollower } from './lane-follower.ts';
 import { existingGeometry, type LanePlace } from '../../wal/slot-files.ts';
-import { sameGeometry } from '../config/geometry.ts';
-import { isBeingReplaced } from '../directory/wal-folder.ts';
+import { sameGeometry } from '../../ring/geometry.ts';
 import { LANE, lanesOf, NOTHING_FLUSHED } from '../../wal/lanes.ts';
 import { FollowedLane } from './followed-lane.ts';
 import type { FollowedStreams } from './followed-streams.ts';
@@ -33,6 +32,8 @@ interface Stop {
 export class FollowedLog implements LogFollower {
   readonly streams: FollowedStreams;
   readonly #place: Omit<LanePlace, 'lane'>;
+  /** Whether the writer is exchanging the WAL's folder for one of another geometry. */
+  readonly #isBeingReplaced: () => boolean;
   readonly #lanes = new Map<number, FollowedLane>();
   /** By lane, what the folder looked like when the lane's files were opened. */
   readonly #stamps = new Map<number, string>();
@@ -45,8 +46,9 @@ export class FollowedLog implements LogFollower {
   #changed = new Set<number>();
   #failure: MillraceError | undefined;
 
-  constructor(place: Omit<LanePlace, 'lane'>, streams: FollowedStreams) {
+  constructor(place: Omit<LanePlace, 'lane'>, streams: FollowedStreams, isBeingReplaced: () => boolean) {
     this.#place = place;
+    this.#isBeingReplaced = isBeingReplaced;
     this.streams = streams;
   }
 
@@ -66,7 +68,7 @@ export class FollowedLog implements LogFollower {
     this.#earlierStops = this.#stops;
     this.#stops = new Map();
     await this.#attempt(LANE, async () => {
-      if (isBeingReplaced(fileSystem, directory)) return;
+      if (this.#isBeingReplaced()) return;
       const { modifiedAt } = fileSystem.statSync(directory) ?? {};
       const numbers = [LANE, ...lanesOf(fileSystem, directory).keys()];
       const stamp = JSON.stringify([modifiedAt, numbers, existingGeometry(fileSystem, directory, LANE)]);

@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import type { FlushJob } from '../../../src/flush/flush-job.ts';
-import type { Store, WalOptions } from '../../../src/index.ts';
-import { openIn } from '../../../src/store/open/open.ts';
-import { survivingPages } from '../../../src/testing/disk/power-loss.ts';
-import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
-import { InProcessPool } from '../../../src/testing/in-process-pool.ts';
-import { SimulatedEnvironment } from '../../../src/testing/simulated-environment.ts';
-import { openReader } from '../../support/stepped-reader.ts';
-import { coded, numbered, SMALL_WAL, texts } from '../../support/test-store.ts';
+import type { FlushJob } from '../../src/flush/flush-job.ts';
+import type { Store, WalOptions } from '../../src/index.ts';
+import { openIn } from '../../src/store/open/open.ts';
+import { survivingPages } from '../../src/testing/disk/power-loss.ts';
+import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { InProcessPool } from '../../src/testing/in-process-pool.ts';
+import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
+import { openReader } from '../support/stepped-reader.ts';
+import { coded, numbered, SMALL_WAL, texts } from '../support/test-store.ts';
 
 const DIR = '/store';
 const FIRST_SLOT = `${DIR}/wal/lane-000-slot-000.wal`;

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Background } from '../../../src/base/background.ts';
-import { SimulatedTime } from '../../../src/testing/simulated-time.ts';
-import { Refreshing } from '../../../src/store/maintenance/refreshing.ts';
-import { Removals } from '../../../src/read/removals.ts';
+import { Background } from '../../src/base/background.ts';
+import { SimulatedTime } from '../../src/testing/simulated-time.ts';
+import { Refreshing } from '../../src/read-only/read-only.ts';
+import { Removals } from '../../src/read/removals.ts';
 
 function started(refresh: () => Promise<void>, wakeAll: () => void, takeOverConfigs = () => Promise.resolve()) {
   const time = new SimulatedTime();

@@ -2,13 +2,13 @@
  * Looks, at an interval, for what other processes have committed. One look may fail for a reason that passes; after
  * many in a row what is known here is stale, and readers are told instead of waiting for what they could not see.
  */
-import type { Coordinator } from '../../coordinator/coordinator.ts';
-import type { Background } from '../../base/background.ts';
-import { isReplacement } from '../../coordinator/manifest/continuity.ts';
-import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
-import type { Followers } from '../../read/followers.ts';
-import type { Removals } from '../../read/removals.ts';
-import type { Watcher } from '../../read/watcher.ts';
+import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { Background } from '../base/background.ts';
+import { isReplacement } from './manifest/continuity.ts';
+import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
+import type { Followers } from '../read/followers.ts';
+import type { Removals } from '../read/removals.ts';
+import type { Watcher } from '../read/watcher.ts';
 
 /** Milliseconds between looks. */
 const INTERVAL = 100;

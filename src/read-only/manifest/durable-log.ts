@@ -4,11 +4,11 @@
  */
 import { messageOf } from '../../base/any-error.ts';
 import type { FileHandle } from '../../base/file-system.ts';
-import { isFailedSync, isOnlyCached, syncAsReader } from '../../base/reader-sync.ts';
+import { isFailedSync, isOnlyCached, syncAsReader } from '../reader-sync.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
-import { type LoadedManifest, loadManifest } from './manifest.ts';
-import type { ManifestPlace } from './place.ts';
+import { type LoadedManifest, loadManifest } from '../../coordinator/manifest/manifest.ts';
+import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
 
 export class DurableLog {
   readonly #fileSystem: ManifestPlace['fileSystem'];

@@ -11,7 +11,7 @@ import { BLOCK_HEADER_BYTES } from '../../ring/block-format.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { LogPositions } from '../../ring/log-positions.ts';
 import type { LaneStart } from '../../ring/producer.ts';
-import type { LaneFollower } from '../../wal/lane-follower.ts';
+import type { LaneFollower } from './lane-follower.ts';
 import type { FoundBlock } from '../../wal/scan.ts';
 
 /** The block of an atomic batch may fill a slot. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MIB } from '../../src/limits/limits.ts';
-import { IDLE_POLLS_MAX, SpareCopies } from '../../src/wal/spare-copies.ts';
+import { IDLE_POLLS_MAX, SpareCopies } from '../../src/read-only/wal/spare-copies.ts';
 
 test('the copy of a busy filling serves the next one, and is freed after a second without one', () => {
   const spares = new SpareCopies(2 * MIB);

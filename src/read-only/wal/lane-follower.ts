@@ -1,20 +1,20 @@
 /** Hands out the blocks of another process's lane in log order, as far as no crash can take them back. */
 import { join } from 'node:path';
-import { bytesEqual, PAGE_BYTES, viewOf } from '../base/bytes.ts';
-import type { FileHandle } from '../base/file-system.ts';
-import { systemPlatform } from '../base/platform.ts';
-import { isFailedSync, syncAsReader } from '../base/reader-sync.ts';
-import { inSlices } from '../base/slices.ts';
-import { xxh64 } from '../codec/checksum.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
-import { slotIndexOf } from '../ring/geometry.ts';
-import type { LaneStart } from '../ring/producer.ts';
+import { bytesEqual, PAGE_BYTES, viewOf } from '../../base/bytes.ts';
+import type { FileHandle } from '../../base/file-system.ts';
+import { systemPlatform } from '../../base/platform.ts';
+import { isFailedSync, syncAsReader } from '../reader-sync.ts';
+import { inSlices } from '../../base/slices.ts';
+import { xxh64 } from '../../codec/checksum.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
+import { slotIndexOf } from '../../ring/geometry.ts';
+import type { LaneStart } from '../../ring/producer.ts';
 import { LiveLane } from './live-lane.ts';
 import type { Image, LiveSlot } from './live-slot.ts';
-import { fileError } from './recovery.ts';
-import type { FoundBlock } from './scan.ts';
-import { type LanePlace, slotFileName } from './slot-files.ts';
-import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING } from './slot-format.ts';
+import { fileError } from '../../wal/recovery.ts';
+import type { FoundBlock } from '../../wal/scan.ts';
+import { type LanePlace, slotFileName } from '../../wal/slot-files.ts';
+import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING } from '../../wal/slot-format.ts';
 
 export class LaneFollower {
   readonly live: LiveLane;

@@ -1,8 +1,8 @@
 /** Makes durable what another process has written to a file that is open here only for reading. */
-import { alignUp, bytesEqual, PAGE_BYTES } from './bytes.ts';
-import type { FileHandle, FileSystem } from './file-system.ts';
-import { allocatePages } from './page-memory.ts';
-import { isSystemError } from './system-error.ts';
+import { alignUp, bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
+import type { FileHandle, FileSystem } from '../base/file-system.ts';
+import { allocatePages } from '../base/page-memory.ts';
+import { isSystemError } from '../base/system-error.ts';
 
 export async function syncAsReader(fileSystem: FileSystem, file: FileHandle): Promise<void> {
   try {

@@ -1,17 +1,17 @@
 /** A private copy of a lane's log, which follows the files while their writer may go on. */
 import { join } from 'node:path';
-import { PAGE_BYTES } from '../base/bytes.ts';
-import type { FileHandle } from '../base/file-system.ts';
-import { inSlices, type Sliced } from '../base/slices.ts';
-import { isMillraceError } from '../errors/millrace-error.ts';
-import type { FrameHeader } from '../record/frame-reader.ts';
-import { BLOCK_VERSION_MAX } from '../ring/block-format.ts';
-import { ringBytes, type RingGeometry, slotBase, slotIndexOf } from '../ring/geometry.ts';
-import type { LaneStart } from '../ring/producer.ts';
-import { walkBlock } from './expand.ts';
+import { PAGE_BYTES } from '../../base/bytes.ts';
+import type { FileHandle } from '../../base/file-system.ts';
+import { inSlices, type Sliced } from '../../base/slices.ts';
+import { isMillraceError } from '../../errors/millrace-error.ts';
+import type { FrameHeader } from '../../record/frame-reader.ts';
+import { BLOCK_VERSION_MAX } from '../../ring/block-format.ts';
+import { ringBytes, type RingGeometry, slotBase, slotIndexOf } from '../../ring/geometry.ts';
+import type { LaneStart } from '../../ring/producer.ts';
+import { walkBlock } from '../../wal/expand.ts';
 import { type Image, LiveSlot } from './live-slot.ts';
-import { fillingsOf, walkLog } from './log-walk.ts';
-import { decide, FILE_TABLE, type FileDecision, type FileFacts } from './recovery-table.ts';
+import { fillingsOf, walkLog } from '../../wal/log-walk.ts';
+import { decide, FILE_TABLE, type FileDecision, type FileFacts } from '../../wal/recovery-table.ts';
 import {
   fileError,
   headerFacts,
@@ -19,8 +19,8 @@ import {
   type RecoveredLane,
   recoverSlots,
   type RecoveryInput,
-} from './recovery.ts';
-import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
+} from '../../wal/recovery.ts';
+import { existingGeometry, type LanePlace, slotFileName } from '../../wal/slot-files.ts';
 import { SpareCopies } from './spare-copies.ts';
 
 interface OpenSlot {

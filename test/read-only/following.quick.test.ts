@@ -6,7 +6,7 @@ import { withCode } from '../../src/testing/object-store-contract.ts';
 import { makeStream, PLAIN } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { RecordingFileSystem } from '../support/recording-file-system.ts';
-import { CURRENT_PATH, dump, EVENTFUL, openOver, pathOf } from './fixture.ts';
+import { CURRENT_PATH, dump, EVENTFUL, openOver, pathOf } from '../coordinator/fixture.ts';
 
 suite('following a manifest', () => {
   for (const logBytesMin of [1, 700, 1e9]) {

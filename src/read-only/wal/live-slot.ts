@@ -1,9 +1,9 @@
 /** Copies a slot file into memory while its writer may go on. Needs only read access, and takes no lock. */
-import { viewOf } from '../base/bytes.ts';
-import type { FileHandle } from '../base/file-system.ts';
-import { inSlices, type Sliced } from '../base/slices.ts';
-import { xxh64 } from '../codec/checksum.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { viewOf } from '../../base/bytes.ts';
+import type { FileHandle } from '../../base/file-system.ts';
+import { inSlices, type Sliced } from '../../base/slices.ts';
+import { xxh64 } from '../../codec/checksum.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import {
   BLOCK_CHECKED_FROM,
   BLOCK_HEADER_BYTES,
@@ -12,13 +12,13 @@ import {
   blockBytes,
   blockSeed,
   readBlockHeader,
-} from '../ring/block-format.ts';
-import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
-import { expandInPlace, MALFORMED } from './expand.ts';
-import { fileError } from './recovery.ts';
-import { blockAt, checkingWork, findBlocksSliced, type FoundBlock, type ScanIdentity } from './scan.ts';
+} from '../../ring/block-format.ts';
+import { FIRST_BLOCK_POSITION } from '../../ring/geometry.ts';
+import { expandInPlace, MALFORMED } from '../../wal/expand.ts';
+import { fileError } from '../../wal/recovery.ts';
+import { blockAt, checkingWork, findBlocksSliced, type FoundBlock, type ScanIdentity } from '../../wal/scan.ts';
 import type { SpareCopies } from './spare-copies.ts';
-import { readUnflushed } from './sparse-read.ts';
+import { readUnflushed } from '../../wal/sparse-read.ts';
 
 const HEADER = new Uint8Array(BLOCK_HEADER_BYTES);
 

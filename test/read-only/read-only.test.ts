@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { rmSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Store, StreamRecord } from '../../../src/index.ts';
-import { until } from '../../support/child-processes.ts';
-import { StoreProcess } from '../../support/store-process.ts';
-import { coded, collect, listing, numbered, StoreFolder, texts } from '../../support/test-store.ts';
+import type { Store, StreamRecord } from '../../src/index.ts';
+import { until } from '../support/child-processes.ts';
+import { StoreProcess } from '../support/store-process.ts';
+import { coded, collect, listing, numbered, StoreFolder, texts } from '../support/test-store.ts';
 
 test('a reader sees what is in segments and in the WAL, before and after a flush', async (t) => {
   const folder = new StoreFolder(t);

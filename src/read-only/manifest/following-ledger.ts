@@ -1,19 +1,26 @@
 /** Follows the manifest of another process, without writing or truncating anything. */
-import type { Clock } from '../base/clock.ts';
-import { setImmediate } from '../base/event-loop.ts';
-import { Turns } from '../base/turns.ts';
-import type { Sliced } from '../base/slices.ts';
-import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
-import { warn } from '../errors/warnings.ts';
-import type { Ledger, Query } from './ledger.ts';
-import { checkContinuity, type FollowedManifest, identifyCurrent, isReplacement } from './manifest/continuity.ts';
-import { DurableLog } from './manifest/durable-log.ts';
-import { loadManifest, readCurrent } from './manifest/manifest.ts';
-import type { ManifestPlace } from './manifest/place.ts';
-import { StateGate } from './state-gate.ts';
-import type { StateEvent } from './state/event.ts';
-import type { State } from './state/state.ts';
-import { checkSpareHeap, fitsTwice } from './state/stream-limit.ts';
+import { type Clock, systemClock } from '../../base/clock.ts';
+import { setImmediate } from '../../base/event-loop.ts';
+import { Turns } from '../../base/turns.ts';
+import type { Sliced } from '../../base/slices.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { warn } from '../../errors/warnings.ts';
+import { loadChecksum } from '../../codec/checksum.ts';
+import {
+  embeddedCoordinator,
+  type EmbeddedCoordinatorOptions,
+  type LocalCoordinator,
+} from '../../coordinator/embedded-coordinator.ts';
+import type { Ledger, Query } from '../../coordinator/ledger.ts';
+import { checkContinuity, type FollowedManifest, identifyCurrent, isReplacement } from './continuity.ts';
+import { DurableLog } from './durable-log.ts';
+import { loadManifest, readCurrent } from '../../coordinator/manifest/manifest.ts';
+import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
+import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
+import { StateGate } from '../../coordinator/state-gate.ts';
+import type { StateEvent } from '../../coordinator/state/event.ts';
+import type { State } from '../../coordinator/state/state.ts';
+import { checkSpareHeap, fitsTwice } from '../../coordinator/state/stream-limit.ts';
 
 /** Passes of one refresh. Another follows a flush, or confirms a fault in the WAL. */
 const PASSES_MAX = 3;
@@ -28,6 +35,19 @@ export interface LogFollower {
   /** After a pass that has applied the whole manifest: throws if the files are those of another copy of the store. */
   checkFiles(): void;
   close(): Promise<void>;
+}
+
+/**
+ * As `openEmbeddedCoordinator`, for the manifest of another process. A missing one is `ERR_MILLRACE_STORE_NOT_FOUND`.
+ * With `isDiskless`, the store has no WAL, so the reader syncs commits before it shows them.
+ */
+export async function openFollowingCoordinator(
+  options: EmbeddedCoordinatorOptions & { readonly isDiskless?: boolean },
+): Promise<LocalCoordinator> {
+  await loadChecksum();
+  const { fileSystem, directory, clock = systemClock } = options;
+  const ledger = await FollowingLedger.open(options, clock, options.isDiskless);
+  return embeddedCoordinator(ledger, { ...options, pauseMark: new PauseMark(fileSystem, directory) });
 }
 
 export class FollowingLedger implements Ledger {

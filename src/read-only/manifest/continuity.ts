@@ -3,10 +3,10 @@ import { dirname, join } from 'node:path';
 import { viewOf } from '../../base/bytes.ts';
 import type { Facts } from '../../base/facts.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
-import { readFailure } from './failures.ts';
-import { BLOCK_CHECKED_FROM, BLOCK_FIELD, CURRENT_NAME } from './format.ts';
-import type { LoadedManifest } from './manifest.ts';
-import type { ManifestPlace } from './place.ts';
+import { readFailure } from '../../coordinator/manifest/failures.ts';
+import { BLOCK_CHECKED_FROM, BLOCK_FIELD, CURRENT_NAME } from '../../coordinator/manifest/format.ts';
+import type { LoadedManifest } from '../../coordinator/manifest/manifest.ts';
+import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
 
 export interface FollowedManifest extends LoadedManifest {
   /** Which file CURRENT was before the manifest was loaded. */

@@ -2,8 +2,8 @@
  * The memory of the slots that a reader copies. While a writer fills slot after slot, the copy of a flushed one serves
  * the next. V8 would start a full collection for every second copy that is allocated, even if the others are freed.
  */
-import { releaseMemory } from '../base/release-memory.ts';
-import { MIB } from '../limits/limits.ts';
+import { releaseMemory } from '../../base/release-memory.ts';
+import { MIB } from '../../limits/limits.ts';
 
 /** A second of polls. */
 export const IDLE_POLLS_MAX = 10;

@@ -16,7 +16,7 @@ import { FRAME_KIND } from '../../record/frame-format.ts';
 import type { FrameHeader } from '../../record/frame-reader.ts';
 import type { StreamState, StreamTail } from '../../stream/tail.ts';
 import type { FollowedLane } from './followed-lane.ts';
-import { tailInMemory } from './wal-tail.ts';
+import { tailInMemory } from '../../stream/tail-in-memory.ts';
 
 /** Milliseconds that the search for a missed truncation may take. The store's reads wait for it. */
 const PATIENCE = 5_000;

@@ -15,16 +15,16 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
-import { loadManifest, writeGeneration } from '../../../src/coordinator/manifest/manifest.ts';
-import { restore, type Store } from '../../../src/index.ts';
-import { serve } from '../../../src/server.ts';
-import { systemEnvironment } from '../../../src/store/config/environment.ts';
-import { readIdentity } from '../../../src/store/directory/identity.ts';
-import { atEnd } from '../../support/at-end.ts';
-import { until } from '../../support/child-processes.ts';
-import { THREADS_IF_LONG } from '../../support/single-thread.ts';
-import { coded, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
+import { NodeFileSystem } from '../../src/base/node-file-system.ts';
+import { loadManifest, writeGeneration } from '../../src/coordinator/manifest/manifest.ts';
+import { restore, type Store } from '../../src/index.ts';
+import { serve } from '../../src/server.ts';
+import { systemEnvironment } from '../../src/store/config/environment.ts';
+import { readIdentity } from '../../src/store/directory/identity.ts';
+import { atEnd } from '../support/at-end.ts';
+import { until } from '../support/child-processes.ts';
+import { THREADS_IF_LONG } from '../support/single-thread.ts';
+import { coded, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const REPLACED = coded('ERR_MILLRACE_FOREIGN_FILE', 'restored or replaced');
 const TREE = { recursive: true, preserveTimestamps: true } as const;
