@@ -102,13 +102,13 @@ for (const [streams, isRemote] of [
 ] as const) {
   test(`a pass over ${streams} merged streams reads ${isRemote ? 'remote' : 'local'} segments about once`, async (t) => {
     const store = await merged(t, streams, isRemote);
-    // Its calls lead to the store's own spill.
-    const admissions = t.mock.method(Spill.prototype, 'admits').mock;
+    // The first call leads to the store's own spill.
+    const admissions = t.mock.method(Spill.prototype, 'admits', { times: 1 }).mock;
     for (const limit of [10, 200, Infinity]) {
       const [requests, times] = await pass(t, store, limit);
       assert.ok(times > 0.9 && times < 1.5, `${times} times with a limit of ${limit}`);
       assert.ok(requests <= (isRemote ? 30 : 400), `${requests} requests with a limit of ${limit}`);
-      (admissions.calls.at(-1)?.this as Spill | undefined)?.drop();
+      (admissions.calls[0]?.this as Spill | undefined)?.drop();
     }
   });
 }
