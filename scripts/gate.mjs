@@ -9,6 +9,8 @@ import { ROOT } from './paths.mjs';
 import { hasTag, suiteOf } from './suites.mjs';
 
 const CLI = ['cli', 'package', 'restore', 'clients'];
+const WHOLE_STORE = ['store', 'bits', 'consume', 'kill/', 'stress'];
+const FEATURES = ['feeds', 'offsets', 'publishers', 'deletion', 'read-only'];
 /** The tests that exercise a component without having its name, by a word of their name or by a folder. */
 const EXERCISED_BY = new Map(
   Object.entries({
@@ -16,18 +18,23 @@ const EXERCISED_BY = new Map(
     cli: CLI,
     client: CLI,
     command: CLI,
-    compaction: ['deletion'],
+    compaction: ['deletion', 'feeds'],
     consume: ['examples'],
+    deletion: WHOLE_STORE,
     docs: ['examples'],
+    feeds: WHOLE_STORE,
     lines: [...CLI, 'server/', 'examples'],
+    offsets: [...WHOLE_STORE, 'publishers'],
     pool: ['compaction', 'deletion', 'threads'],
     postgres: ['shared', 'transfers', 'oldest-peers'],
+    'read-only': [...WHOLE_STORE, 'backup'],
     report: ['load'],
     s3: ['oldest-peers'],
     server: ['cli', 'examples'],
-    store: ['bits', 'consume', 'kill/', 'stress'],
+    store: [...WHOLE_STORE, ...FEATURES],
     testing: ['compaction', 'deletion', 'docs', 'faults/', 'wal'],
     text: [...CLI, 'server/', 'examples'],
+    tracking: ['offsets', 'publishers'],
     wal: ['faults/', 'kill/'],
   }),
 );

@@ -1,4 +1,4 @@
-/** Erasure step by step. `store/writer/wal-erasure.threads.test.ts` tests when a store asks for it. */
+/** Erasure step by step. `deletion/wal/wal-erasure.threads.test.ts` tests when a store asks for it. */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { loadChecksum } from '../../src/codec/checksum.ts';
