@@ -16,7 +16,8 @@ export interface StatsSources {
 }
 
 export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: StatsSources): StoreStats {
-  const { writer, wal, recovery, usage } = parts;
+  const { usage } = parts;
+  const { writer, wal, recovery, compaction, replica, collector } = parts.writing ?? {};
   const lane = writer?.lane;
   return {
     objects,
@@ -38,30 +39,30 @@ export function statsOf(parts: StoreParts, { objects, housekeeping, orphans }: S
     producers: wal?.producers.stats() ?? [],
     flush: writer && { ...writer.flush.counters },
     tracking: writer?.trackers.stats(),
-    compaction: parts.compaction && { ...parts.compaction.counters },
+    compaction: compaction && { ...compaction.counters },
     requests: requestsOf(parts),
     cache: usage.cache && { ...usage.cache },
     coordinator: usage.timings.snapshot(),
     housekeeping: housekeeping && { ...housekeeping },
     background: parts.background.stats(),
-    ...(parts.replica && { replica: parts.replica.stats() }),
+    ...(replica && { replica: replica.stats() }),
     ...(parts.followed?.failure && { readFailure: parts.followed.failure.code }),
-    ownership: parts.collector && {
-      ...parts.collector.ownership,
-      ...(parts.replica?.isReplaced === true && { isOwner: false }),
+    ownership: collector && {
+      ...collector.ownership,
+      ...(replica?.isReplaced === true && { isOwner: false }),
     },
     orphans: orphans && { orphans: orphans.orphans, orphanBytes: orphans.orphanBytes, deleted: orphans.deleted },
     recovery,
   };
 }
 
-function memoryOf({ settings, memory, followed, segments, compaction }: StoreParts): MemoryStats {
+function memoryOf({ settings, memory, followed, segments, writing }: StoreParts): MemoryStats {
   const { budgetBytes } = settings.memory;
   return {
     budgetBytes: budgetBytes === Infinity ? undefined : budgetBytes,
     ringBytes: followed?.heldBytes ?? memory.ringBytes,
     cacheBytes: segments.cachedBytes,
-    mergeBytes: (compaction?.counters.running ?? 0) * settings.compaction.jobBytes,
+    mergeBytes: (writing?.compaction.counters.running ?? 0) * settings.compaction.jobBytes,
   };
 }
 

@@ -1,6 +1,6 @@
 /** What takes a store's disk. The coordinator counts the segments, so only the few other files are looked at. */
 import { join } from 'node:path';
-import type { StoreParts } from './parts.ts';
+import type { DirectoryParts, StoreParts } from './parts.ts';
 
 /** The result of `store.diskUsage()`. */
 export interface DiskUsage {
@@ -27,7 +27,7 @@ export async function diskUsageOf({ coordinator, local }: StoreParts): Promise<D
   return { totalBytes, segmentBytes: committedBytes, liveBytes, obsoleteBytes: deletingBytes, ...files };
 }
 
-function filesOf({ environment: { fileSystem }, paths, log }: NonNullable<StoreParts['local']>): Partial<DiskUsage> {
+function filesOf({ environment: { fileSystem }, paths, log }: DirectoryParts): Partial<DiskUsage> {
   const bytesIn = (directory: string): number =>
     fileSystem.listSync(directory).reduce((sum, name) => {
       const stat = fileSystem.statSync(join(directory, name));

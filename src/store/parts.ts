@@ -1,4 +1,4 @@
-/** What `open` has put together and a store works with: one type for each kind of store. */
+/** What `open` has put together and a store works with. */
 import type { BackupSubject } from '../backup/backup.ts';
 import type { Background } from '../base/background.ts';
 import type { Announcer } from '../base/channels.ts';
@@ -60,8 +60,8 @@ export interface CommonParts {
   readonly compression: Map<number, ChunkForm>;
 }
 
-/** What every store that writes has. */
-export interface WriterParts extends CommonParts {
+/** What only a store that writes has. The optional parts belong to the writer of a directory. */
+export interface WritingParts {
   readonly writer: StoreWriter;
   readonly collector: Collector;
   readonly room: Room;
@@ -70,26 +70,9 @@ export interface WriterParts extends CommonParts {
   readonly closePool: () => Promise<void>;
   /** Absent with a WAL, which keeps the indexes of feeds itself. */
   readonly journals: JournalMoves | undefined;
-}
-
-/** Of a store whose metadata lie in its directory. */
-interface InDirectory {
-  readonly shared: false;
-  /** The directory and its manifest, which a backup is taken of. */
-  readonly local: BackupSubject & { readonly log: StoreLog | undefined };
-}
-
-/** Of a store whose metadata a service keeps. Other processes write to it too: what they do comes unannounced. */
-interface OnService {
-  readonly shared: true;
-  readonly service: SharedCoordinator;
-}
-
-/** The only writer of a directory. */
-export interface LocalParts extends WriterParts, InDirectory {
-  readonly lock: StoreLock;
+  readonly lock?: StoreLock;
   /** As `WritingLedger.lacks`. */
-  readonly lacksStream: (name: string) => boolean;
+  readonly lacksStream?: (name: string) => boolean;
   /** With a WAL: the same writer, what recovery found, and what notes how far the writer has come once it is closed. */
   readonly wal?: LocalWriter;
   readonly recovery?: RecoveryReport;
@@ -102,17 +85,19 @@ export interface LocalParts extends WriterParts, InDirectory {
   readonly gate?: ChangeGate | undefined;
 }
 
-/** One of the writers of a shared store. */
-export type SharedParts = WriterParts & OnService;
+/** The directory and its manifest, which a backup is taken of. */
+export type DirectoryParts = BackupSubject & { readonly log: StoreLog | undefined };
 
-/** A store with `readOnly`. `followed` is the WAL of a directory that has one. */
-export type ReaderParts = CommonParts & (OnService | (InDirectory & { readonly followed: FollowedLog | undefined }));
-
-type AnyParts = LocalParts | SharedParts | ReaderParts;
-type NamesOf<Parts> = Parts extends unknown ? keyof Parts : never;
-type Exclusive<Parts> = Parts extends unknown
-  ? Parts & Partial<Record<Exclude<NamesOf<AnyParts>, keyof Parts>, undefined>>
-  : never;
-
-/** Any of the three. What only another kind has reads as `undefined`, and a test of one part narrows the rest. */
-export type StoreParts = Exclusive<AnyParts>;
+export interface StoreParts extends CommonParts {
+  /**
+   * Whether a service keeps the metadata. Other processes then write too, and what they do comes unannounced. A shared
+   * store has `service`, and any other has `local`.
+   */
+  readonly shared: boolean;
+  readonly service?: SharedCoordinator;
+  readonly local?: DirectoryParts;
+  /** A read-only store has none. */
+  readonly writing?: WritingParts;
+  /** The WAL of another process, which a read-only store follows if the directory has one. */
+  readonly followed?: FollowedLog | undefined;
+}

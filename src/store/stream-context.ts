@@ -13,7 +13,7 @@ import type { StoreParts } from './parts.ts';
 import { committedTail } from './tail/committed-tail.ts';
 import { followedTail } from '../read-only/wal/followed-streams.ts';
 import { WalTail } from './tail/wal-tail.ts';
-import type { StoreWriter } from './writer/store-writer.ts';
+import type { WritingSide } from './writing-side.ts';
 import type { Trimming } from '../deletion/retention/trimming.ts';
 
 /** What a store refuses, each by a coded error. */
@@ -22,9 +22,7 @@ export interface StoreGuards {
   check(): void;
   readonly closing: AbortSignal;
   /** Throws in a read-only store. */
-  writer(): StoreWriter;
-  /** As `writer`. */
-  trimming(): Trimming;
+  writing(): WritingSide;
 }
 
 export function streamContext(
@@ -34,8 +32,8 @@ export function streamContext(
   consumers: ConsumerTies,
   guards: StoreGuards & Pick<StreamContext, 'findStream'>,
 ): StreamContext {
-  const { coordinator, segments, writer, followers, compression } = parts;
-  const tail = tailOf(parts, removals, () => guards.trimming());
+  const { coordinator, segments, writing, followers, compression } = parts;
+  const tail = tailOf(parts, removals, () => guards.writing().trimming);
   const order = new CallOrder();
   const context: StreamContext = {
     order,
@@ -50,8 +48,8 @@ export function streamContext(
     announcer: parts.announcer,
     closing: guards.closing,
     shared: parts.shared,
-    trackers: writer?.trackers,
-    compactedRecords: () => parts.compaction?.recordsDropped ?? 0,
+    trackers: writing?.writer.trackers,
+    compactedRecords: () => writing?.compaction.recordsDropped ?? 0,
     findStream: (name) => guards.findStream(name),
     objectSize: (key) => parts.objects.size(key),
     loopShare: new LoopShare(),
@@ -59,19 +57,19 @@ export function streamContext(
     check: () => {
       if (!order.isResuming) guards.check();
     },
-    writer: () => guards.writer().lane,
-    laneFor: (streamId) => guards.writer().laneFor(streamId),
-    judge: (appends, offsets) => guards.writer().trackers.judge(appends, offsets),
+    writer: () => guards.writing().writer.lane,
+    laneFor: (streamId) => guards.writing().writer.laneFor(streamId),
+    judge: (appends, offsets) => guards.writing().writer.trackers.judge(appends, offsets),
     deleted: (stream) => {
       tail.deleted(stream);
       removals.happened(stream.streamId);
       followers.wake(stream.streamId);
     },
-    whileUntrimmed: (work) => guards.trimming().exclusively(work),
+    whileUntrimmed: (work) => guards.writing().trimming.exclusively(work),
     offsetStored: (streamId, reference, offset) => exitFlush.stored(streamId, reference, offset),
     configured: ({ streamId, name, config }) => {
-      parts.wal?.erasure.noteDeadline(config.deletionDeadline);
-      parts.wal?.producers.configured(streamId, config.retention.maxAge);
+      writing?.wal?.erasure.noteDeadline(config.deletionDeadline);
+      writing?.wal?.producers.configured(streamId, config.retention.maxAge);
       const form = unpackedForm({ name, config });
       if (form === 'lz4') compression.delete(streamId);
       else compression.set(streamId, form);
@@ -82,18 +80,19 @@ export function streamContext(
 
 /** The one place where a store's streams are given their mode. */
 function tailOf(parts: StoreParts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
-  const { coordinator, writer, wal, followers, recovered } = parts;
+  const { coordinator, followers, recovered } = parts;
+  const { writer, wal, gate } = parts.writing ?? {};
   if (wal !== undefined) return new WalTail(wal, { followers, recovered, cuts, trimming });
-  const committed = committedTail({ coordinator, writer, trimming, gate: parts.gate });
+  const committed = committedTail({ coordinator, writer, trimming, gate });
   return parts.followed === undefined ? committed : followedTail(committed, parts.followed.streams);
 }
 
 function followingOf(
-  { coordinator, segments, writer, followed, followers, shared, timers, announcer }: StoreParts,
+  { coordinator, segments, writing, followed, followers, shared, timers, announcer }: StoreParts,
   removals: Removals,
 ): Pick<StreamContext, 'outages' | 'watcher' | 'follow'> {
   const outages = new Outages(timers, announcer);
-  const othersWrite = writer === undefined || shared;
+  const othersWrite = writing === undefined || shared;
   const hasUnflushed = (streamId: number): boolean => followed?.streams.laneOf(streamId) !== undefined;
   return {
     outages,
@@ -102,7 +101,7 @@ function followingOf(
       : undefined,
     follow: (streamId, follower) => {
       followers.add(streamId, follower);
-      const held = writer?.memoryOf(streamId) ?? followed?.streams.laneOf(streamId);
+      const held = writing?.writer.memoryOf(streamId) ?? followed?.streams.laneOf(streamId);
       held?.memtable.follow(streamId, held.durableEnd);
       return () => {
         followers.remove(streamId, follower);

@@ -25,7 +25,7 @@ import type { StorePaths } from '../directory/paths.ts';
 import { ClockTrust } from '../../deletion/retention/clock-trust.ts';
 import { JournalMoves } from '../../feeds/index/journal-moves.ts';
 import { guardedPool } from '../ownership/guarded-pool.ts';
-import type { CommonParts, LocalParts, WriterParts } from '../parts.ts';
+import type { CommonParts, DirectoryParts, WritingParts } from '../parts.ts';
 import type { StoreDirectory } from './open-directory.ts';
 import type { OpenedObjects } from './open-objects.ts';
 
@@ -76,7 +76,7 @@ export function backupSubject(
   { paths, storeId, hasWal }: StoreDirectory,
   coordinator: LocalCoordinator,
   { descriptor }: OpenedObjects,
-): LocalParts['local'] {
+): DirectoryParts {
   const log = hasWal ? { fileSystem: environment.fileSystem, directory: paths.wal, storeId, coordinator } : undefined;
   return { environment, coordinator, objects: descriptor, paths, log };
 }
@@ -118,7 +118,7 @@ export async function startJobs(
   { objects, descriptor, blocks, guard }: OpenedObjects,
   room: Room,
   fence?: StoreLock['fence'],
-): Promise<{ jobs: JobContext; parts: Omit<WriterParts, 'writer' | 'collector'> }> {
+): Promise<{ jobs: JobContext; parts: CommonParts; writing: Omit<WritingParts, 'writer' | 'collector'> }> {
   const { coordinator, storeId, background } = common;
   const workers = cachingPool(makePool(environment, settings), blocks, settings);
   const closePool = (): Promise<void> => workers.close();
@@ -130,10 +130,10 @@ export async function startJobs(
   const compaction = makeCompactionAgent(jobs, common.segments, clockTrust);
   const journals =
     settings.diskless && new JournalMoves({ coordinator, objects, storeId, background, room, admit: pool.admitMove });
-  const usage = { ...common.usage, pool: pool.requests };
   return {
     jobs: { ...jobs, admit: (runs) => compaction.admit(runs) },
-    parts: { ...common, usage, room, clockTrust, compaction, closePool, journals },
+    parts: { ...common, usage: { ...common.usage, pool: pool.requests } },
+    writing: { room, clockTrust, compaction, closePool, journals },
   };
 }
 

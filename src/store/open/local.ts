@@ -7,7 +7,6 @@ import type { StoreEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
 import { optionsFile, removeUnfinishedOptions } from '../directory/options-file.ts';
 import { SENT_FILE } from '../directory/paths.ts';
-import type { LocalParts } from '../parts.ts';
 import { DiskRoom } from '../space/disk-room.ts';
 import { Store } from '../store.ts';
 import { onFirstUse } from '../threads/first-use.ts';
@@ -69,22 +68,20 @@ async function assemble(
   const coordinator = guardedCoordinator(manifest, location, collector, false);
 
   const common = commonParts(opening, { coordinator, timings }, location);
-  const { jobs, parts } = await startJobs(opening, common, location, room, lock.fence);
+  const { jobs, parts, writing } = await startJobs(opening, common, location, room, lock.fence);
   const local = { ...directory, coordinator, ledger, broken };
-  const writing = { ...(await openWriter(jobs, local, common)), collector };
+  const { fromWal, ...opened } = await openWriter(jobs, local, common);
   await location.guard?.opened();
-  await room.follow(writing.writer);
-  const attached = await prepared?.attach(jobs, local, location, writing);
+  await room.follow(opened.writer);
+  const attached = await prepared?.attach(jobs, local, location, { ...opened, collector });
 
   const store = new Store({
     ...parts,
-    ...writing,
-    ...attached,
+    ...fromWal,
     shared: false,
     local: { ...backupSubject(environment, directory, coordinator, location), reopen },
-    lock,
-    lacksStream: (name) => ledger.lacks(name),
-  } satisfies LocalParts);
+    writing: { ...writing, ...opened, ...attached, collector, lock, lacksStream: (name) => ledger.lacks(name) },
+  });
   await store.ready();
   await keepOptions(settings, () => {
     removeUnfinishedOptions(fileSystem, paths);

@@ -7,7 +7,7 @@ import type { StoreEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import type { Settings } from '../config/options.ts';
 import { openFailure } from '../directory/birth.ts';
-import type { LocalParts } from '../parts.ts';
+import type { WritingParts } from '../parts.ts';
 import { bystanderOf } from '../../backup/replica/bystander.ts';
 import { LEAVE_PATIENCE } from '../../backup/replica/departure.ts';
 import { Replica } from '../../backup/replica/replica.ts';
@@ -18,7 +18,7 @@ import { Tenure } from '../../backup/replica/tenure.ts';
 import type { OpenedObjects } from './open-objects.ts';
 import type { LocalStore } from './open-writer.ts';
 
-type WorkingParts = Pick<LocalParts, 'writer' | 'wal' | 'collector'>;
+type WorkingParts = Pick<WritingParts, 'writer' | 'wal' | 'collector'>;
 
 export interface PreparedReplica {
   /** The directory was restored from the replica, and has not taken it over yet. */
@@ -28,7 +28,7 @@ export interface PreparedReplica {
     local: LocalStore,
     location: OpenedObjects,
     parts: WorkingParts,
-  ): Promise<Pick<LocalParts, 'replica' | 'bystander' | 'gate'>>;
+  ): Promise<Pick<WritingParts, 'replica' | 'bystander' | 'gate'>>;
 }
 
 /** Before the directory is opened, which would create a store in it. `opened` is for an opening that fails. */

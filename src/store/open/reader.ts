@@ -8,7 +8,6 @@ import type { Settings } from '../config/options.ts';
 import { optionsFile } from '../directory/options-file.ts';
 import { holdDirectory } from '../directory/same-directory.ts';
 import { isBeingReplaced } from '../directory/wal-folder.ts';
-import type { ReaderParts } from '../parts.ts';
 import { Store } from '../store.ts';
 import { FollowedLog } from '../../read-only/wal/followed-log.ts';
 import { FollowedStreams } from '../../read-only/wal/followed-streams.ts';
@@ -27,8 +26,7 @@ export function openSharedReader(
     const opening = beginOpening(environment, settings, opened);
     const { coordinator } = timed;
     const location = await openObjects({ ...opening, coordinator, directory: undefined }, sharedPaths(opening));
-    const parts: ReaderParts = { ...commonParts(opening, timed, location), shared: true, service: coordinator };
-    return new Store(parts).ready();
+    return new Store({ ...commonParts(opening, timed, location), shared: true, service: coordinator }).ready();
   });
 }
 
@@ -61,5 +59,5 @@ async function follow(opening: Opening, directory: StoreDirectory, reopen: () =>
   const isReplacing = (): boolean => isBeingReplaced(fileSystem, paths.wal);
   const followed = local.log && new FollowedLog(local.log, new FollowedStreams(common.followers, common), isReplacing);
   if (followed !== undefined) await ledger.followLog(followed);
-  return new Store({ ...common, shared: false, local, followed } satisfies ReaderParts).ready();
+  return new Store({ ...common, shared: false, local, followed }).ready();
 }

@@ -10,7 +10,6 @@ import type { JobContext } from '../config/job-context.ts';
 import { keepsDumps, type Settings } from '../config/options.ts';
 import { Collector } from '../../deletion/garbage/collector.ts';
 import { isBlank } from '../ownership/foreign-segments.ts';
-import type { SharedParts } from '../parts.ts';
 import { UNLIMITED_ROOM } from '../space/disk-room.ts';
 import { Store } from '../store.ts';
 import type { StoreWriter } from '../writer/store-writer.ts';
@@ -44,12 +43,12 @@ export function openShared(
     const coordinator = guardedCoordinator(service, location, collector, true);
 
     const common = commonParts(opening, { coordinator, timings }, location);
-    const { jobs, parts } = await startJobs(opening, common, location, UNLIMITED_ROOM);
-    const inline = await openInline(jobs, service, location, parts.compaction);
+    const { jobs, parts, writing } = await startJobs(opening, common, location, UNLIMITED_ROOM);
+    const inline = await openInline(jobs, service, location, writing.compaction);
     writer = disklessWriter({ ...jobs, inline }, common);
     await guard?.opened();
 
-    const store = new Store({ ...parts, writer, collector, shared: true, service } satisfies SharedParts);
+    const store = new Store({ ...parts, shared: true, service, writing: { ...writing, writer, collector } });
     await store.ready();
     await keepOptions(settings, () => service);
     guard?.announceTo(parts.announcer);

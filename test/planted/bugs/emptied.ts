@@ -25,7 +25,7 @@ export const EMPTIED_BUGS: readonly PlantedBug[] = [
   {
     ...GUARD,
     name: 'emptied stream deleted under a producer',
-    source: 'if (this.#parts.wal?.producers.isGranted(streamId) === true) return true;',
+    source: 'if (this.#parts.writing?.wal?.producers.isGranted(streamId) === true) return true;',
     caughtBy: test(SUITE, 'a stream stays while a producer holds it'),
   },
   {
