@@ -208,7 +208,7 @@ export class SimulatedStore {
       storeId: STORE_ID,
       clock: this.clock,
       compression: () => new Map(),
-      relative: false,
+      lanes: this.coordinator,
       committed: (slot) => {
         this.#memtable.dropThrough(slot.slotSequence);
         this.#producer.release(slot.slotSequence);

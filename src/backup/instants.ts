@@ -77,7 +77,7 @@ export async function flushInto(
     objects: descriptor,
     storeId,
     clock,
-    relative: false,
+    lanes: coordinator,
     compression: () => codecs,
     committed: () => undefined,
     failed: () => undefined,

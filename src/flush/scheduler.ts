@@ -9,6 +9,7 @@ import { detached } from '../base/detached.ts';
 import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
+import type { LaneCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { isLoadFailure } from '../errors/load-failure.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
 import { lostUploadAsOutage } from '../object/object-errors.ts';
@@ -68,8 +69,8 @@ export interface FlushOptions {
   readonly clock: Clock;
   /** Streams whose compression is not the default. */
   readonly compression: () => ReadonlyMap<number, ChunkForm>;
-  /** The coordinator assigns offsets: there is no WAL whose slots a commit would release. */
-  readonly relative: boolean;
+  /** Absent without a WAL. The coordinator then assigns the offsets, and a commit advances no lane. */
+  readonly lanes?: LaneCoordinator | undefined;
   /** Whether appends to the lane wait for what is being flushed, or would outrun a gentle flush. Default always. */
   readonly isPressed?: (lane: number) => boolean;
   /** Absent with a WAL. */
@@ -271,7 +272,7 @@ export class FlushScheduler {
     objectKey: string,
   ): Promise<FlushJob> {
     const { ring, geometry } = lane;
-    const { objects, storeId, clock, relative } = this.#options;
+    const { objects, storeId, clock, lanes } = this.#options;
     const createdAt = clock.now();
     const compression = await inSlices(codecsIn(lane, slots, this.#options.compression()));
     const local = this.#options.local?.(slots.at(-1) as SealedSlot);
@@ -289,7 +290,7 @@ export class FlushScheduler {
       snapshots,
       logStarts: this.#logStarts.get(slots),
       omitted: new Set(this.omitted),
-      relative,
+      relative: lanes === undefined,
       cuts,
       kept: local?.kept,
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,
@@ -333,7 +334,7 @@ export class FlushScheduler {
   /** Runs outlive the young generation while their commit is synced. A manifest keeps none, so they are used again. */
   #spareRuns(): FlushedRun[] {
     const runs = this.#lastRuns?.deref() ?? [];
-    if (!this.#options.relative) this.#lastRuns = new WeakRef(runs);
+    if (this.#options.lanes !== undefined) this.#lastRuns = new WeakRef(runs);
     return runs;
   }
 
@@ -349,14 +350,15 @@ export class FlushScheduler {
     written: WrittenSegment,
   ): Promise<CommitAnswer | undefined> {
     if (this.#failure !== undefined) throw this.#failure;
-    const { coordinator, relative } = this.#options;
+    const { coordinator, lanes } = this.#options;
+    const relative = lanes === undefined;
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
     const { objectKey: key, bytes, checksum, runs, truncations } = segment;
     const { claims, batches = [] } = this.#options.local?.(slot) ?? {};
     const content = written.content && this.#options.inline?.contentOfCommit(written.content);
     if (runs.length === 0) {
       assert(truncations.length === 0, 'the run of a truncated stream says at least that it was cut');
-      if (!relative) await this.#persist(() => coordinator.advanceFlushed(wal));
+      if (!relative) await this.#persist(() => lanes.advanceFlushed(wal));
       const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs, ...content };
       if (batches.length === 0) await this.#giveUp(key);
       else await this.#persist(() => commitLocalBatches(coordinator, unwritten, runs, batches));

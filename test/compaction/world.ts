@@ -12,8 +12,8 @@ import type { Sleep } from '../../src/compaction/common/pace.ts';
 import { type RewriteEnvironment, runRewriteJob } from '../../src/compaction/rewrite/rewrite.ts';
 import type { RewriteJob, RewriteResult } from '../../src/compaction/rewrite/rewrite-job.ts';
 import { type CompactionOptions, compactionSettings } from '../../src/compaction/common/settings.ts';
-import type { Coordinator, FoundRun } from '../../src/coordinator/coordinator.ts';
-import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
+import type { FoundRun } from '../../src/coordinator/coordinator.ts';
+import { type LocalCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
 import { FRAME_HEADER_BYTES, FRAME_KIND, recordBytes } from '../../src/record/frame-format.ts';
@@ -72,7 +72,7 @@ export interface Part {
 export class World {
   readonly clock: ManualClock;
   readonly random: SeededRandom = new SeededRandom(17);
-  readonly coordinator: Coordinator;
+  readonly coordinator: LocalCoordinator;
   /** What jobs read from and write to; tests may put faults around it. */
   objects: ObjectStore;
   readonly memory: MemoryObjectStore;
@@ -84,7 +84,7 @@ export class World {
   /** Every job that ran. */
   readonly jobs: { readonly job: RewriteJob; readonly result: RewriteResult }[] = [];
 
-  private constructor(coordinator: Coordinator, clock: ManualClock) {
+  private constructor(coordinator: LocalCoordinator, clock: ManualClock) {
     this.clock = clock;
     this.coordinator = coordinator;
     this.memory = new MemoryObjectStore(clock);

@@ -15,6 +15,7 @@ import {
   PLAIN,
   reserveKey,
   sampleRun,
+  truncate,
 } from '../../src/testing/coordinator/samples.ts';
 import { collect } from '../support/test-store.ts';
 import { emptiedStreams } from './emptied-streams.ts';
@@ -39,7 +40,7 @@ export function beyondContract(open: OpenCoordinator): void {
     }
     await coordinator.trim(streamId, 3);
     await coordinator.trim(whole, 10);
-    await coordinator.truncateStream({ streamId, nextOffset: 25, epoch: 1 });
+    await truncate(coordinator, { streamId, nextOffset: 25, epoch: 1 });
     const cut = (await coordinator.cutRuns()).map((run) => [run.firstOffset, run.endOffset, run.logStart]);
     assert.deepEqual(cut.sort(), [
       [0, 10, 3],
@@ -65,13 +66,16 @@ export function beyondContract(open: OpenCoordinator): void {
     opened = await opened.reopen();
     const { coordinator } = opened;
     const [object] = await coordinator.listObjects({});
-    const [job] = await coordinator.jobs();
     assert.deepEqual(
-      [(await coordinator.stats()).now, object?.committedAt, object?.rewriteBy, job?.leaseUntil],
-      [BENCH_START, BENCH_START, BENCH_START + 500, BENCH_START + 700],
+      [(await coordinator.stats()).now, object?.committedAt, object?.rewriteBy],
+      [BENCH_START, BENCH_START, BENCH_START + 500],
     );
     assert.deepEqual(await coordinator.objectsToDelete(9), []);
-    clock.advance(BENCH_TIMES.deleteGrace);
+    clock.advance(699);
+    assert.equal((await coordinator.expire()).jobs, 0);
+    clock.advance(1);
+    assert.equal((await coordinator.expire()).jobs, 1);
+    clock.advance(BENCH_TIMES.deleteGrace - 700);
     assert.equal((await coordinator.objectsToDelete(9)).length, 1);
     assert.deepEqual(await coordinator.verify(), []);
   });
@@ -152,7 +156,7 @@ function manyRuns(open: OpenCoordinator): void {
       await commitRuns(coordinator, [sampleRun(streamId, first, 10), sampleRun(whole, first, 10)]);
     }
     await coordinator.trim(streamId, 13);
-    await coordinator.truncateStream({ streamId, nextOffset: 25, epoch: 1 });
+    await truncate(coordinator, { streamId, nextOffset: 25, epoch: 1 });
     const offsets = [0, 10, 19, 25, 30, Number.MAX_SAFE_INTEGER];
     const questions = offsets.flatMap((fromOffset) =>
       [whole, streamId, empty].map((id) => ({ streamId: id, fromOffset })),
@@ -202,7 +206,7 @@ function runsBefore(open: OpenCoordinator): void {
     }
     await check();
     await coordinator.trim(streamId, 13);
-    await coordinator.truncateStream({ streamId, nextOffset: 55, epoch: 1 });
+    await truncate(coordinator, { streamId, nextOffset: 55, epoch: 1 });
     await check();
     await assert.rejects(async () => coordinator.findRunsBefore(99, 1, 1), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
   });
@@ -278,7 +282,7 @@ function deadlinesOfOutputs(open: OpenCoordinator): void {
     const cases: Record<string, (coordinator: Coordinator, streamId: number) => Promise<unknown>> = {
       trimmed: (coordinator, streamId) => coordinator.trim(streamId, 5),
       'truncated, and appended to': async (coordinator, streamId) => {
-        await coordinator.truncateStream({ streamId, nextOffset: 5, epoch: 1 });
+        await truncate(coordinator, { streamId, nextOffset: 5, epoch: 1 });
         await commitRuns(coordinator, [sampleRun(streamId, 5, 20, { epoch: 1 })]);
       },
       'trimmed, and without a deadline since': async (coordinator, streamId) => {

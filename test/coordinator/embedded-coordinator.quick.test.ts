@@ -6,11 +6,12 @@ import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordina
 import { coordinatorContract } from '../../src/testing/coordinator-contract.ts';
 import { type OpenCoordinator, type OpenedCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { makeStream } from '../../src/testing/coordinator/samples.ts';
+import { commitRuns, makeStream, reserveKey, sampleCommit, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { asShared } from '../../src/testing/memory-coordinator.ts';
 import { openOver } from './fixture.ts';
 import { beyondContract } from './beyond-contract.ts';
 import { streamFilters } from './stream-filters.ts';
+import { coded } from '../support/test-store.ts';
 import { overtakenContract } from '../support/overtaken-contract.ts';
 
 const STORE_ID = new Uint8Array(16).fill(7);
@@ -44,6 +45,35 @@ coordinatorContract('embedded', openWith(4 * 1024 * 1024));
 coordinatorContract('embedded, a snapshot after every batch', openWith(1));
 beyondContract(openWith(4 * 1024 * 1024));
 streamFilters(openWith(4 * 1024 * 1024));
+
+test('a commit advances its lane in the same step, and can be repeated after reopening', async () => {
+  const disk = new SimulatedDisk({ directories: ['/store'] });
+  const coordinator = await openOver(disk);
+  const streamId = await makeStream(coordinator, 's');
+  assert.deepEqual(await coordinator.flushedSlots(), []);
+  const wal = { lane: 1, slotSequence: 5, blockSequence: 40 };
+  const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 0, 1)], { wal });
+  const { runs } = await coordinator.commitObject(commit);
+  await coordinator.advanceFlushed({ lane: 0, slotSequence: 9, blockSequence: 90 });
+  await coordinator.close();
+  const reopened = await openOver(disk);
+  assert.deepEqual(await reopened.commitObject(commit), { runs, replayed: true });
+  assert.deepEqual(await reopened.flushedSlots(), [{ lane: 0, slotSequence: 9, blockSequence: 90 }, wal]);
+  assert.deepEqual(await reopened.verify(), []);
+});
+
+test('a lane never goes back', async () => {
+  const coordinator = await openOver(new SimulatedDisk({ directories: ['/store'] }));
+  const streamId = await makeStream(coordinator, 's');
+  await coordinator.advanceFlushed({ lane: 0, slotSequence: 5, blockSequence: 7 });
+  await coordinator.advanceFlushed({ lane: 0, slotSequence: 5, blockSequence: 7 });
+  for (const slotSequence of [4, 5]) {
+    const wal = { lane: 0, slotSequence, blockSequence: 8 };
+    await assert.rejects(coordinator.advanceFlushed(wal), coded('ERR_MILLRACE_CONFLICT'));
+    await assert.rejects(commitRuns(coordinator, [sampleRun(streamId, 0, 1)], { wal }), coded('ERR_MILLRACE_CONFLICT'));
+  }
+  assert.equal((await coordinator.streamTotals(streamId)).nextOffset, 0);
+});
 
 for (const error of ['ENOSPC', 'EMFILE']) {
   test(`a correction of the clock that meets ${error} changes nothing, and commits go on`, async () => {

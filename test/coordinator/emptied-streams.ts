@@ -5,7 +5,7 @@ import { ManualClock } from '../../src/base/clock.ts';
 import { marked } from '../../src/products/kafka/topics/layout.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
-import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
+import { commitRuns, makeStream, sampleRun, truncate } from '../../src/testing/coordinator/samples.ts';
 
 const retention = { maxAge: 1_000, deleteWhenEmpty: true };
 const NOW = { firstTimestamp: BENCH_START, lastTimestamp: BENCH_START };
@@ -25,7 +25,7 @@ export function emptiedStreams(open: OpenCoordinator): void {
     opened = await opened.reopen();
     coordinator = opened.coordinator;
     await coordinator.trim(trimmed, 2);
-    await coordinator.truncateStream({ streamId: cut, nextOffset: 0, epoch: 1 });
+    await truncate(coordinator, { streamId: cut, nextOffset: 0, epoch: 1 });
 
     clock.advance(1_000);
     assert.deepEqual(await coordinator.emptiedStreams(), []);

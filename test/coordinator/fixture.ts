@@ -39,7 +39,7 @@ export function openOver(
 }
 
 /** Steps that change something each, with an event of every kind among them. */
-export const EVENTFUL: readonly ((coordinator: Coordinator, clock: ManualClock) => Promise<unknown>)[] = [
+export const EVENTFUL: readonly ((coordinator: LocalCoordinator, clock: ManualClock) => Promise<unknown>)[] = [
   (coordinator) => coordinator.createStream('orders', PLAIN),
   (coordinator) =>
     coordinator.createStream('ü', { ...PLAIN, retention: { maxBytes: 10, maxAge: 9 }, deletionDeadline: 8 }),
@@ -112,7 +112,7 @@ async function key(coordinator: Coordinator, index: number): Promise<string> {
 }
 
 /** Everything that can be asked, as one value. */
-export async function dump(coordinator: Coordinator): Promise<unknown> {
+export async function dump(coordinator: LocalCoordinator): Promise<unknown> {
   const streams = await coordinator.streams();
   const perStream = [];
   for (const { streamId } of streams) {

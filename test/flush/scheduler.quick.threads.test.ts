@@ -4,8 +4,7 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
-import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
-import type { Coordinator } from '../../src/coordinator/coordinator.ts';
+import { type LocalCoordinator, openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import type { FlushedRun, FlushJob } from '../../src/flush/flush-job.ts';
 import { FlushScheduler } from '../../src/flush/scheduler.ts';
@@ -20,7 +19,7 @@ const slot = { slotSequence: 0, endPosition: 4_096, lastBlock: 0 };
 const HOUR = 3_600_000;
 
 interface Subject {
-  readonly coordinator: Coordinator;
+  readonly coordinator: LocalCoordinator;
   readonly clock: ManualClock;
   /** Keys under which segments were written. */
   readonly written: string[];
@@ -57,7 +56,7 @@ async function start(
     storeId,
     clock,
     compression: () => new Map(),
-    relative: false,
+    lanes: coordinator,
     ...(isPressed === undefined ? {} : { isPressed }),
     committed: (_slot, { objectKey }) => committed.push(objectKey),
     failed: (error) => failures.push(error),

@@ -50,7 +50,6 @@ const MOVE_KINDS = [
   'advance',
   'expire',
   'confirm',
-  'slot',
   'storeOffsets',
   'storeOffsets',
 ] as const;
@@ -77,7 +76,6 @@ export class Moves {
   readonly #commits: ObjectCommit[] = [];
   readonly #jobs: Job[] = [];
   readonly #jobCommits: CommitJob[] = [];
-  #slot = 0;
 
   constructor(pair: CoordinatorPair, clock: ManualClock) {
     this.#pair = pair;
@@ -127,8 +125,7 @@ export class Moves {
       runs.push(publishers.length === 0 ? run : { ...run, publishers });
       next.set(streamId, first + records);
     }
-    const wal = { lane: b % 2, slotSequence: this.#nextSlot(c), blockSequence: c };
-    const more = { relative, truncations, generation: a % 3, ...(b % 5 === 0 ? { wal } : {}) };
+    const more = { relative, truncations, generation: a % 3 };
     const commit = sampleCommit(await this.#key(c), runs, more);
     this.#commits.push(commit);
     await this.#pair.ask('commitObject', commit);
@@ -167,7 +164,8 @@ export class Moves {
     const streamId = await this.#streamId(a);
     const totals = await this.#pair.ask('streamTotals', streamId);
     const nextOffset = (totals?.nextOffset ?? 0) - (b % 6);
-    await this.#pair.ask('truncateStream', { streamId, nextOffset, epoch: (totals?.epoch ?? 0) + (c % 4 > 0 ? 1 : 0) });
+    const truncations = [{ streamId, nextOffset, epoch: (totals?.epoch ?? 0) + (c % 4 > 0 ? 1 : 0) }];
+    await this.#pair.ask('commitObject', sampleCommit(await this.#key(0), [], { truncations }));
   }
 
   async claim({ a, b }: Move): Promise<void> {
@@ -214,10 +212,6 @@ export class Moves {
     await this.#pair.ask('confirmDeleted', [...keys.filter((_, index) => (a + index) % 3 > 0), 'no key']);
   }
 
-  async slot({ a, b }: Move): Promise<void> {
-    await this.#pair.ask('advanceFlushed', { lane: a % 2, slotSequence: this.#nextSlot(b), blockSequence: b });
-  }
-
   async storeOffsets({ a, b, c }: Move): Promise<void> {
     const streamId = await this.#streamId(a);
     const totals = await this.#pair.ask('streamTotals', streamId);
@@ -241,8 +235,6 @@ export class Moves {
     await this.#pair.ask('listObjects', { unclaimed: true, maxGeneration: 1, maxBytes: 300, after, limit: 3 });
     await this.#pair.ask('classifyKeys', [...keys, 'segments/0000000000000001-000000000000.seg', 'no key']);
     for (const key of keys.slice(-4)) await this.#pair.ask('objectRuns', key);
-    await this.#pair.ask('jobs');
-    await this.#pair.ask('flushedSlots');
     await this.#pair.ask('stats');
     await this.#pair.ask('verify');
   }
@@ -304,11 +296,6 @@ export class Moves {
     const previousId = choice % 5 === 0 ? 1 : mark?.publishingId;
     const offset = choice % 17 === 0 ? nextOffset : Math.max(firstOffset, nextOffset - 1);
     return { reference, previousId, publishingId: (previousId ?? 0) + 1 + (choice % 3), offset };
-  }
-
-  #nextSlot(choice: number): number {
-    this.#slot += choice % 7 === 0 ? 0 : 1;
-    return this.#slot;
   }
 
   #run(streamId: number, firstOffset: number, records: number, epoch: number, choice: number): CommitRun {

@@ -16,7 +16,7 @@ export async function correctClock(database: Database): Promise<void> {
   if ((await database.read((session) => leadOf(session, tables))) === undefined) return;
   await database.transaction(async (session) => {
     // Every change takes one of these locks before it reads the time.
-    const locked = [tables.streams, tables.objects, tables.jobs, tables.lanes, tables.counters];
+    const locked = [tables.streams, tables.objects, tables.jobs, tables.counters];
     await session.script(`LOCK TABLE ${locked.join(', ')} IN EXCLUSIVE MODE`);
     const lead = await leadOf(session, tables);
     if (lead === undefined) return { answer: undefined, wrote: false, isTentative: true };

@@ -17,7 +17,7 @@ import {
   summed,
   surveyOf,
 } from '../../coordinator/garbage-survey.ts';
-import { type CutStamp, type JobDescription, PACKED_MARK, type StreamRange } from '../../coordinator/job.ts';
+import { type CutStamp, PACKED_MARK, type StreamRange } from '../../coordinator/job.ts';
 import { describeDeadline, MARK_BASE, MARKS_FROM } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
 import { timeOf } from './keep-time.ts';
@@ -25,7 +25,7 @@ import type { Database } from './database.ts';
 import { ALL_STREAMS, FAR } from './loader.ts';
 import { numbersOf } from './object-changes.ts';
 import { type BlockRow, Poll, type Within } from './polls.ts';
-import type { JobInputRecord, JobRecord, ObjectRecord } from './records.ts';
+import type { JobInputRecord, ObjectRecord } from './records.ts';
 import { toFoundRun, type KeyedRun } from './stream-queries.ts';
 import { CONSUMER_NAME_PREFIX } from '../../record/consumer-state.ts';
 
@@ -156,24 +156,6 @@ export function cutRuns(database: Database, { from, to }: StreamRange = ALL_STRE
   const cutRunOf = (row: KeyedRun & { readonly log_start: number }): CutRun =>
     Object.assign(toFoundRun(row), { logStart: row.log_start });
   return database.read((session) => session.list(text, [from, to - 1], cutRunOf));
-}
-
-export async function listJobs(database: Database): Promise<JobDescription[]> {
-  const { jobs, job_inputs, objects } = database.tables;
-  const text = `
-    SELECT job.*, to_json(ARRAY(
-      SELECT key FROM ${job_inputs} AS input JOIN ${objects} ON number = object_number
-      WHERE input.job_id = job.job_id ORDER BY ordinal
-    )) AS keys FROM ${jobs} AS job ORDER BY job_id`;
-  const rows = await database.read((session) => session.rows<JobRecord & { readonly keys: string[] }>(text));
-  return rows.map((row) => ({
-    jobId: row.job_id,
-    kind: row.kind,
-    worker: row.worker,
-    claimedAt: row.claimed_at,
-    leaseUntil: row.lease_until,
-    inputKeys: row.keys,
-  }));
 }
 
 /** The sum keeps the planner from walking the primary key, which would visit all that waits. */

@@ -65,11 +65,8 @@ export function* snapshotOf(excerpt: Excerpt): Sliced<Snapshot> {
         return [String(jobId), { job_id: jobId, token, finished_at: finishedAt }];
       }),
     ),
-    lanes: new Map(
-      [...state.lanes].map(([lane, { slotSequence, blockSequence }]) => {
-        return [String(lane), { lane, slot_sequence: slotSequence, block_sequence: blockSequence }];
-      }),
-    ),
+    // A shared store has no WAL.
+    lanes: new Map(),
     consumer_offsets: yield* consumersOf(streams),
     publisher_marks: yield* publishersOf(streams),
   };

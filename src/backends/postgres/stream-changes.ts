@@ -3,8 +3,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import type { Decision } from '../../coordinator/commands/decision.ts';
 import { deleteEmptied } from '../../coordinator/commands/emptied-streams.ts';
-import { configureStream, deleteStream, truncateStream } from '../../coordinator/commands/stream-commands.ts';
-import type { Truncation } from '../../coordinator/coordinator.ts';
+import { configureStream, deleteStream } from '../../coordinator/commands/stream-commands.ts';
 import { describeDeadline, MARKS_FROM } from '../../coordinator/object-deadline.ts';
 import { type Created, type NewStream, NewStreams } from '../../coordinator/commands/create-streams.ts';
 import { markFor } from '../../coordinator/state/later-deadline.ts';
@@ -14,7 +13,6 @@ import type { Database } from './database.ts';
 import { timeOf } from './keep-time.ts';
 import { FAR, type Loader } from './loader.ts';
 import { isStorable } from './records.ts';
-import { loadTail } from './stream-places.ts';
 import { streamFact } from './stream-queries.ts';
 
 /** One would do, but a store with little garbage then equals one in any other coordinator. */
@@ -127,17 +125,5 @@ export function removeEmptied(database: Database, streamIds: readonly number[], 
       await loader.lockObjects(loader.excerpt.objectNumbers());
     },
     (state) => deleteEmptied(state, streamIds, rule),
-  );
-}
-
-export function truncate(database: Database, truncation: Truncation): Promise<void> {
-  return change(
-    database,
-    async (loader) => {
-      await loader.lockStreams([truncation.streamId]);
-      await loadTail(loader, truncation.streamId, truncation.nextOffset);
-      await loader.lockObjects(loader.excerpt.objectNumbers());
-    },
-    (state) => truncateStream(state, truncation),
   );
 }

@@ -3,14 +3,7 @@ import { required } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { LEASE_STREAM } from '../../record/lease-stream.ts';
 import { type StreamDescription, withMetadata } from '../../record/stream-config.ts';
-import type {
-  FindLimits,
-  FlushedSlot,
-  FoundRun,
-  FoundRuns,
-  StreamSize,
-  StreamTotals,
-} from '../../coordinator/coordinator.ts';
+import type { FindLimits, FoundRun, FoundRuns, StreamSize, StreamTotals } from '../../coordinator/coordinator.ts';
 import { BLOCK } from './change-notes.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
@@ -218,12 +211,6 @@ export function notFound({ history }: Database, streamId: number): MillraceError
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream with id ${streamId}`, {
     details: { streamId },
   });
-}
-
-export function flushedSlots(database: Database): Promise<FlushedSlot[]> {
-  const text = `SELECT lane, slot_sequence AS "slotSequence", block_sequence AS "blockSequence"
-    FROM ${database.tables.lanes} ORDER BY lane`;
-  return database.read((session) => session.rows<FlushedSlot>(text));
 }
 
 interface BlockMaximum extends BlockRow {

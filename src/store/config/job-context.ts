@@ -23,8 +23,8 @@ export interface JobContext {
 }
 
 export function makeFlushScheduler(
-  { environment, settings, storeId, announcer, coordinator, pool, objects, admit, inline }: JobContext,
-  hooks: Pick<FlushOptions, 'compression' | 'isPressed' | 'local' | 'committed' | 'failed'>,
+  { environment, storeId, announcer, coordinator, pool, objects, admit, inline }: JobContext,
+  hooks: Pick<FlushOptions, 'lanes' | 'compression' | 'isPressed' | 'local' | 'committed' | 'failed'>,
 ): FlushScheduler {
   return new FlushScheduler({
     ...hooks,
@@ -36,7 +36,6 @@ export function makeFlushScheduler(
     storeId,
     announcer,
     clock: environment.clock,
-    relative: settings.diskless !== undefined,
     sleep: (milliseconds) => environment.timers.sleep(milliseconds),
   });
 }

@@ -1,6 +1,6 @@
 /** The files of a producer's lane: made when it is first needed, and opened into a ring. */
 import type { FileSystem } from '../../base/file-system.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { LaneCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
@@ -18,7 +18,7 @@ export interface LaneFiles {
   readonly fileSystem: FileSystem;
   readonly walDirectory: string;
   readonly storeId: Uint8Array;
-  readonly coordinator: Coordinator;
+  readonly coordinator: LaneCoordinator;
   readonly lane: number;
   readonly geometry: RingGeometry;
   /** Where the log goes on; `undefined` for a lane without files. All of it is in segments. */

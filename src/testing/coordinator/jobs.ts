@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { Coordinator, FoundRun } from '../../coordinator/coordinator.ts';
 import type { CommitJob, Job, JobOutput, JobPlan } from '../../coordinator/job.ts';
-import { allRuns, commitRuns, makeStream, mergedOutput, reserveKey, sampleRun } from './samples.ts';
+import { allRuns, commitRuns, makeStream, mergedOutput, reserveKey, sampleRun, truncate } from './samples.ts';
 import { BENCH_TIMES, type Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
 
@@ -78,15 +78,8 @@ function claims({ test, coordinator, clock, reopen }: Bench): void {
         [two, 15, 30],
       ],
     );
-    const [described] = await coordinator.jobs();
-    assert.deepEqual(described, {
-      jobId: job.jobId,
-      kind: 'merge',
-      worker: 'worker',
-      claimedAt: clock.now(),
-      leaseUntil: job.leaseUntil,
-      inputKeys: keys.slice(0, 2),
-    });
+    const holders = (await coordinator.listObjects({})).map(({ jobId }) => jobId);
+    assert.deepEqual(holders, [job.jobId, job.jobId, undefined]);
     const free = await coordinator.listObjects({ unclaimed: true });
     assert.deepEqual(
       free.map(({ key }) => key),
@@ -156,7 +149,7 @@ function claims({ test, coordinator, clock, reopen }: Bench): void {
     await claim(coordinator, keys);
     clock.advance(LEASE);
     assert.deepEqual(await coordinator.expire(), { reservations: 0, jobs: 1, tombstones: 0 });
-    assert.deepEqual(await coordinator.jobs(), []);
+    assert.equal((await coordinator.stats()).jobs, 0);
     assert.equal((await coordinator.listObjects({ unclaimed: true })).length, 1);
   });
 }
@@ -263,8 +256,8 @@ function meanwhile({ test, coordinator }: Bench): void {
   test('runs truncated between claim and commit end where the truncation says', async () => {
     const { one, two, keys } = await pairs(coordinator, 3);
     const job = await claim(coordinator, keys);
-    await coordinator.truncateStream({ streamId: one, nextOffset: 14, epoch: 1 });
-    await coordinator.truncateStream({ streamId: two, nextOffset: 10, epoch: 1 });
+    await truncate(coordinator, { streamId: one, nextOffset: 14, epoch: 1 });
+    await truncate(coordinator, { streamId: two, nextOffset: 10, epoch: 1 });
     await commitRuns(coordinator, [sampleRun(one, 14, 3, { epoch: 1 })]);
     await coordinator.commitJob(commitOf(job, [mergedOutput(job, await reserveKey(coordinator))]));
     assert.deepEqual(spans(await allRuns(coordinator, one)), [

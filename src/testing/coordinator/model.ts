@@ -7,7 +7,6 @@ import type {
   BatchCommit,
   CommitRun,
   CoordinatorTimes,
-  FlushedSlot,
   ObjectCommit,
   ObjectState,
   Reservation,
@@ -62,7 +61,6 @@ export class CoordinatorModel {
   readonly objects: Map<string, ModelObject> = new Map();
   readonly jobs: Map<number, ModelJob> = new Map();
   readonly finished: Map<number, { token: string; at: number }> = new Map();
-  readonly lanes: Map<number, FlushedSlot> = new Map();
   readonly #times: CoordinatorTimes;
   #now = 0;
   readonly #deleted = new Set<number>();
@@ -114,9 +112,6 @@ export class CoordinatorModel {
       return { offsets: object.answer, replayed: true };
     }
     const reserved = this.#reserved(commit.key);
-    const lane = commit.wal === undefined ? undefined : this.lanes.get(commit.wal.lane);
-    if (lane !== undefined && commit.wal!.slotSequence <= lane.slotSequence)
-      throw new ModelRefusal('ERR_MILLRACE_CONFLICT');
     const changed = new Map<number, ModelStream>();
     const stream = (streamId: number): ModelStream | undefined => {
       const row = this.streams.get(streamId);
@@ -145,7 +140,6 @@ export class CoordinatorModel {
       offsets.push(firstOffset);
     }
     for (const [streamId, row] of changed) this.streams.set(streamId, row);
-    if (commit.wal !== undefined) this.lanes.set(commit.wal.lane, commit.wal);
     this.#enter(reserved, 'committed');
     reserved.commit = commit;
     reserved.answer = offsets;
@@ -166,13 +160,6 @@ export class CoordinatorModel {
     stream.firstOffset = Math.max(stream.firstOffset, beforeOffset);
     this.#settle();
     return stream.firstOffset;
-  }
-
-  truncate(truncation: Truncation): void {
-    const stream = this.stream(truncation.streamId);
-    if (truncation.epoch === stream.epoch && truncation.nextOffset === stream.nextOffset) return;
-    truncate(stream, truncation);
-    this.#settle();
   }
 
   /** Whether a claim of these objects would succeed. */

@@ -11,7 +11,6 @@ export function objects(bench: Bench): void {
   reservations(bench);
   commits(bench);
   relativeCommits(bench);
-  lanes(bench);
   refusals(bench);
 }
 
@@ -90,9 +89,7 @@ function commits({ test, coordinator, clock, reopen }: Bench): void {
   test('a repeated commit returns the stored answer and changes nothing, whatever happened since', async () => {
     const streamId = await makeStream(coordinator, 's');
     const key = await reserveKey(coordinator);
-    const commit = sampleCommit(key, [sampleRun(streamId, 0, 3)], {
-      wal: { lane: 0, slotSequence: 4, blockSequence: 9 },
-    });
+    const commit = sampleCommit(key, [sampleRun(streamId, 0, 3)]);
     const { runs } = await coordinator.commitObject(commit);
     await commitRuns(coordinator, [sampleRun(streamId, 3, 2)]);
     assert.deepEqual(await coordinator.commitObject(commit), { runs, replayed: true });
@@ -191,31 +188,6 @@ function relativeCommits({ test, coordinator, clock, reopen }: Bench): void {
     const streamId = await makeStream(coordinator, 's');
     const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 1, 1)], { relative: true });
     await assert.rejects(coordinator.commitObject(commit), withCode('ERR_MILLRACE_INVALID_ARGUMENT'));
-  });
-}
-
-function lanes({ test, coordinator, reopen }: Bench): void {
-  test('a commit advances its lane in the same step, and survives reopening', async () => {
-    const streamId = await makeStream(coordinator, 's');
-    assert.deepEqual(await coordinator.flushedSlots(), []);
-    const wal = { lane: 1, slotSequence: 5, blockSequence: 40 };
-    await commitRuns(coordinator, [sampleRun(streamId, 0, 1)], { wal });
-    await coordinator.advanceFlushed({ lane: 0, slotSequence: 9, blockSequence: 90 });
-    await reopen();
-    assert.deepEqual(await coordinator.flushedSlots(), [{ lane: 0, slotSequence: 9, blockSequence: 90 }, wal]);
-  });
-
-  test('a lane never goes back', async () => {
-    const streamId = await makeStream(coordinator, 's');
-    await coordinator.advanceFlushed({ lane: 0, slotSequence: 5, blockSequence: 7 });
-    await coordinator.advanceFlushed({ lane: 0, slotSequence: 5, blockSequence: 7 });
-    for (const slotSequence of [4, 5]) {
-      const wal = { lane: 0, slotSequence, blockSequence: 8 };
-      await assert.rejects(coordinator.advanceFlushed(wal), conflict);
-      const commit = sampleCommit(await reserveKey(coordinator), [sampleRun(streamId, 0, 1)], { wal });
-      await assert.rejects(coordinator.commitObject(commit), conflict);
-    }
-    assert.equal((await coordinator.streamTotals(streamId)).nextOffset, 0);
   });
 }
 

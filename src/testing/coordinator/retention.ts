@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Coordinator, TrimBasis } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
-import { commitRuns, makeStream, PLAIN, sampleRun } from './samples.ts';
+import { commitRuns, makeStream, PLAIN, sampleRun, truncate } from './samples.ts';
 import type { Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
 
@@ -18,9 +18,9 @@ const CHANGES: Readonly<Record<string, Change>> = {
   'a new maxAge': configuring({ retention: { maxAge: 5001, maxBytes: 100 } }),
   'a new maxBytes': configuring({ retention: { maxAge: 5000 } }),
   'a new cleanup': configuring({ cleanup: 'compact' }),
-  'a truncation': (coordinator, streamId) => coordinator.truncateStream({ streamId, nextOffset: 5, epoch: 1 }),
+  'a truncation': (coordinator, streamId) => truncate(coordinator, { streamId, nextOffset: 5, epoch: 1 }),
   'a truncation and new records': async (coordinator, streamId) => {
-    await coordinator.truncateStream({ streamId, nextOffset: 5, epoch: 1 });
+    await truncate(coordinator, { streamId, nextOffset: 5, epoch: 1 });
     await commitRuns(coordinator, [sampleRun(streamId, 5, 15, { epoch: 1 })]);
   },
 };

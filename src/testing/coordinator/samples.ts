@@ -7,6 +7,7 @@ import type {
   FindLimits,
   FoundRun,
   ObjectCommit,
+  Truncation,
 } from '../../coordinator/coordinator.ts';
 import type { Job, JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -83,6 +84,11 @@ export async function commitRuns(
   const key = await reserveKey(coordinator);
   await coordinator.commitObject(sampleCommit(key, runs, more));
   return key;
+}
+
+/** Truncates as a flush does, in the commit of an object. That one has no runs, so it is garbage at once. */
+export async function truncate(coordinator: Coordinator, truncation: Truncation): Promise<void> {
+  await commitRuns(coordinator, [], { truncations: [truncation] });
 }
 
 export async function makeStream(

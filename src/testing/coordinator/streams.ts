@@ -138,7 +138,6 @@ export function streams({ test, coordinator, reopen }: Bench): void {
     await assert.rejects(coordinator.listOffsets(99, 0), notFound);
     await assert.rejects(coordinator.streamTotals(99), notFound);
     await assert.rejects(coordinator.trim(99, 0), notFound);
-    await assert.rejects(coordinator.truncateStream({ streamId: 99, nextOffset: 0, epoch: 1 }), notFound);
     const key = await reserveKey(coordinator);
     await assert.rejects(coordinator.commitObject(sampleCommit(key, [sampleRun(99, 0, 1)])), notFound);
     assert.deepEqual(await coordinator.classifyKeys([key]), ['reserved']);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Coordinator } from '../../coordinator/coordinator.ts';
-import { allRuns, commitRuns, makeStream, reserveKey, sampleCommit, sampleRun } from './samples.ts';
+import { allRuns, commitRuns, makeStream, reserveKey, sampleCommit, sampleRun, truncate } from './samples.ts';
 import type { Bench } from './bench.ts';
 import { withCode } from '../object-store-contract.ts';
 
@@ -20,7 +20,7 @@ async function shape(coordinator: Coordinator, streamId: number): Promise<number
 export function truncation({ test, coordinator, reopen }: Bench): void {
   test('runs above die, a run across ends there, and appending goes on at the cut', async () => {
     const streamId = await thirty(coordinator);
-    await coordinator.truncateStream({ streamId, nextOffset: 15, epoch: 2 });
+    await truncate(coordinator, { streamId, nextOffset: 15, epoch: 2 });
     assert.deepEqual(await shape(coordinator, streamId), [
       [0, 10, 10],
       [10, 15, 20],
@@ -35,22 +35,21 @@ export function truncation({ test, coordinator, reopen }: Bench): void {
     const { records, nextOffset, epoch } = await coordinator.streamTotals(streamId);
     assert.deepEqual([records, nextOffset, epoch], [18, 18, 2]);
     const stats = await coordinator.stats();
-    assert.deepEqual([stats.objects.committed, stats.objects.deleting], [3, 1]);
+    assert.deepEqual([stats.objects.committed, stats.objects.deleting], [3, 2]);
   });
 
   test('a truncation at the watermark only raises the epoch', async () => {
     const streamId = await thirty(coordinator);
-    await coordinator.truncateStream({ streamId, nextOffset: 30, epoch: 5 });
+    await truncate(coordinator, { streamId, nextOffset: 30, epoch: 5 });
     assert.equal((await coordinator.streamTotals(streamId)).epoch, 5);
     assert.equal((await allRuns(coordinator, streamId)).length, 3);
   });
 
-  test('asked again it changes nothing; an older epoch is a conflict', async () => {
+  test('a truncation that does not raise the epoch is a conflict', async () => {
     const streamId = await thirty(coordinator);
-    await coordinator.truncateStream({ streamId, nextOffset: 15, epoch: 2 });
-    await coordinator.truncateStream({ streamId, nextOffset: 15, epoch: 2 });
+    await truncate(coordinator, { streamId, nextOffset: 15, epoch: 2 });
     for (const epoch of [1, 2]) {
-      const again = coordinator.truncateStream({ streamId, nextOffset: 12, epoch });
+      const again = truncate(coordinator, { streamId, nextOffset: 12, epoch });
       await assert.rejects(again, withCode('ERR_MILLRACE_CONFLICT'));
     }
     assert.equal((await coordinator.streamTotals(streamId)).nextOffset, 15);
@@ -60,10 +59,10 @@ export function truncation({ test, coordinator, reopen }: Bench): void {
     const streamId = await thirty(coordinator);
     await coordinator.trim(streamId, 12);
     for (const nextOffset of [11, 31]) {
-      const outside = coordinator.truncateStream({ streamId, nextOffset, epoch: 2 });
+      const outside = truncate(coordinator, { streamId, nextOffset, epoch: 2 });
       await assert.rejects(outside, withCode('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
     }
-    await coordinator.truncateStream({ streamId, nextOffset: 12, epoch: 2 });
+    await truncate(coordinator, { streamId, nextOffset: 12, epoch: 2 });
     assert.deepEqual(await shape(coordinator, streamId), []);
     const { records, firstOffset, nextOffset } = await coordinator.streamTotals(streamId);
     assert.deepEqual([records, firstOffset, nextOffset], [0, 12, 12]);

@@ -96,7 +96,7 @@ describe('PostgreSQL coordinator under faults', { skip }, () => {
       onceAt(fate, atCommit);
       const job = await coordinator.claimJob('w', { kind: 'rewrite', inputKeys: [key], hints: {} }, 60_000);
       assert.deepEqual(
-        (await witness.jobs()).map(({ jobId }) => jobId),
+        (await witness.listObjects({})).map(({ jobId }) => jobId),
         [job?.jobId],
       );
       assert.equal(await witness.renewJob(job!.jobId, job!.token, 60_000), true);

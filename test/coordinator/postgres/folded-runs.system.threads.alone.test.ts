@@ -12,6 +12,7 @@ import {
   mergedOutput,
   reserveKey,
   sampleRun,
+  truncate,
 } from '../../../src/testing/coordinator/samples.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { newSchema, openOn } from '../../support/postgres-coordinators.ts';
@@ -88,10 +89,7 @@ describe('a folded merge', { skip: 'missing' in found && found.missing }, () => 
   const CHANGES: Readonly<Record<string, readonly [(coordinator: Coordinator) => Promise<unknown>, number]>> = {
     'a trim within a run': [(coordinator) => coordinator.trim(1, 1), 8],
     'a trim of whole runs': [(coordinator) => coordinator.trim(1, 4), 8],
-    'a truncation within a run': [
-      (coordinator) => coordinator.truncateStream({ streamId: 1, nextOffset: 7, epoch: 1 }),
-      7,
-    ],
+    'a truncation within a run': [(coordinator) => truncate(coordinator, { streamId: 1, nextOffset: 7, epoch: 1 }), 7],
     'the deletion of another stream': [(coordinator) => coordinator.deleteStream(2), 8],
   };
   for (const [what, [change, end]] of Object.entries(CHANGES)) {

@@ -60,7 +60,7 @@ describe('schema of the PostgreSQL coordinator', { skip }, () => {
       await server.query(`INSERT INTO ${tables.lanes} VALUES (3, 14, 15)`);
       const coordinator = await open();
       assert.deepEqual(await versions(), VERSIONS);
-      assert.deepEqual(await coordinator.flushedSlots(), [{ lane: 3, slotSequence: 14, blockSequence: 15 }]);
+      assert.deepEqual(await server.query(`SELECT lane FROM ${tables.lanes}`), [{ lane: 3 }]);
       await commitRuns(coordinator, [sampleRun(await makeStream(coordinator, 'a'), 0, 1)]);
       assert.deepEqual(await coordinator.verify(), []);
       await server.query(`DROP SCHEMA ${schema} CASCADE`);
@@ -128,7 +128,7 @@ describe('schema of the PostgreSQL coordinator', { skip }, () => {
       GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${user}`);
     const coordinator = await open({ user, password: 'plain' });
     const streamId = await makeStream(coordinator, 'a', { deletionDeadline: 5 });
-    await commitRuns(coordinator, [sampleRun(streamId, 0, 1)], { wal: { lane: 0, slotSequence: 1, blockSequence: 1 } });
+    await commitRuns(coordinator, [sampleRun(streamId, 0, 1)]);
     assert.equal(await coordinator.deleteStream(streamId), true);
     await coordinator.close();
     await server.script(`DROP OWNED BY ${user}; DROP ROLE ${user}`);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type Coordinator, ONE_RUN } from '../../../src/coordinator/coordinator.ts';
 import type { Retention } from '../../../src/deletion/retention/retention.ts';
-import { commitRuns, makeStream, sampleRun } from '../../../src/testing/coordinator/samples.ts';
+import { commitRuns, makeStream, sampleRun, truncate } from '../../../src/testing/coordinator/samples.ts';
 import { retentionOf } from '../../support/retention.ts';
 
 type Change = (coordinator: Coordinator, streamId: number, whileLocked?: () => void) => Promise<unknown>;
@@ -15,7 +15,7 @@ export const CHANGES: Record<string, Change> = {
       return { ...config, retention: {} };
     }),
   truncation: async (coordinator, streamId) => {
-    await coordinator.truncateStream({ streamId, nextOffset: 0, epoch: 1 });
+    await truncate(coordinator, { streamId, nextOffset: 0, epoch: 1 });
     await commitRuns(coordinator, [sampleRun(streamId, 0, 20, { epoch: 1, ...young() })]);
   },
   deletion: async (coordinator, streamId) => {

@@ -100,7 +100,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
     source: `  if (truncation.epoch <= epoch) {`,
     replacement: `  if (truncation.epoch < 0 && epoch < 0) {`,
     breaks: 'a truncation that comes too late cuts nothing',
-    caughtBy: test(CONTRACT, 'asked again it changes nothing; an older epoch is a conflict'),
+    caughtBy: test(CONTRACT, 'a truncation that does not raise the epoch is a conflict'),
   },
   {
     name: 'run of an old epoch committed',

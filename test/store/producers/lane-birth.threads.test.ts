@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { systemClock } from '../../../src/base/clock.ts';
 import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
 import { systemRandom } from '../../../src/base/random.ts';
-import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
+import type { LaneCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import { openFollowingCoordinator } from '../../../src/read-only/manifest/following-ledger.ts';
 import { isMillraceError } from '../../../src/index.ts';
 import { readIdentity } from '../../../src/store/directory/identity.ts';
@@ -49,7 +49,7 @@ test('whatever call fails while the files of a lane are made, the error has a co
       calls += 1;
       return calls === failing ? { error: 'ENOSPC' } : undefined;
     };
-    const coordinator = { flushedSlots: () => Promise.resolve([]) } as unknown as Coordinator;
+    const coordinator = { flushedSlots: () => Promise.resolve([]) } as unknown as LaneCoordinator;
     const files = { fileSystem: disk, walDirectory: '/wal', storeId: new Uint8Array(16), coordinator, lane: 1 };
     await makeLane({ ...files, geometry: GEOMETRY, start: undefined }).catch((error: unknown) => {
       assert.ok(isMillraceError(error) && error.message.includes('/wal'), `call ${failing}: ${String(error)}`);
