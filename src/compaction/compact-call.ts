@@ -1,5 +1,5 @@
 /** What a call of `compact` asks for, and what it reports. */
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { StreamCoordinator } from '../coordinator/coordinator.ts';
 import { checkSignal, flag, invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
@@ -37,7 +37,10 @@ export interface CompactSummary {
 }
 
 /** Returns the id of the stream that the request names. */
-export async function checkRequest(coordinator: Coordinator, request: CompactRequest): Promise<number | undefined> {
+export async function checkRequest(
+  coordinator: StreamCoordinator,
+  request: CompactRequest,
+): Promise<number | undefined> {
   checkOptionNames(request, REQUEST_OPTIONS, 'compact');
   flag('force', request.force);
   checkSignal(request.signal);

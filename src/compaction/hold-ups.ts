@@ -1,6 +1,6 @@
 /** Warns of timestamps in the future, in front of which `keyCompaction.minLag` ends key compaction. */
 import { inSlices, type Sliced } from '../base/slices.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { StreamCoordinator } from '../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../coordinator/select-streams.ts';
 import { warn } from '../errors/warnings.ts';
 import { isCompacted } from './common/generation.ts';
@@ -14,12 +14,12 @@ const LEAD_MAX = 3_600_000;
 type Leads = Map<number, number>;
 
 export class HoldUps {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: StreamCoordinator;
   /** By the parts of an object, which the view keeps until they change: each is searched once. */
   readonly #known = new WeakMap<StreamParts, Leads>();
   #warned = new Set<number>();
 
-  constructor(coordinator: Coordinator) {
+  constructor(coordinator: StreamCoordinator) {
     this.#coordinator = coordinator;
   }
 

@@ -2,7 +2,7 @@
  * Merges inline objects into the object store. They come by the thousand and stay for seconds, so no planner takes
  * them: they go in the order of their commits, and their outputs are planned like flushed objects.
  */
-import type { Coordinator, InlineEntry } from '../coordinator/coordinator.ts';
+import type { InlineEntry, ObjectCoordinator } from '../coordinator/coordinator.ts';
 import type { InlineTotals } from '../coordinator/inline-objects.ts';
 import type { JobPlan } from '../coordinator/job.ts';
 import type { MillraceError } from '../errors/millrace-error.ts';
@@ -27,7 +27,7 @@ export function fillsMerge({ objects, runs, bytes }: InlineTotals): boolean {
 }
 
 /** Moves what is there now. */
-export async function moveInline(coordinator: Coordinator, request: MoveRequest): Promise<Round> {
+export async function moveInline(coordinator: ObjectCoordinator, request: MoveRequest): Promise<Round> {
   const { takesRest, skips, isOver, run } = request;
   const entries = isOver() ? [] : (await coordinator.listInline()).filter(({ key }) => !skips(key));
   const groups = groupsOf(entries, takesRest);

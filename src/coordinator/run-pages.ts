@@ -1,12 +1,16 @@
 /** The runs of an object in pages: a segment can hold a million, which would exhaust the heap as one answer. */
 import type { Slicer } from '../base/slices.ts';
-import type { Coordinator, FoundRun } from './coordinator.ts';
+import type { FoundRun, ObjectCoordinator } from './coordinator.ts';
 
 export const PAGE_RUNS = 2048;
 /** Of making a run's description and looking at it. */
 const RUN_WORK = 2;
 
-export async function* runPages(coordinator: Coordinator, key: string, slicer: Slicer): AsyncGenerator<FoundRun[]> {
+export async function* runPages(
+  coordinator: ObjectCoordinator,
+  key: string,
+  slicer: Slicer,
+): AsyncGenerator<FoundRun[]> {
   for (let fromByte = 0; ;) {
     const runs = await coordinator.objectRunsFrom(key, fromByte, PAGE_RUNS);
     yield runs;

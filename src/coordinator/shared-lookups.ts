@@ -5,7 +5,7 @@
 import { required } from '../base/assert.ts';
 import { Turns } from '../base/turns.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
-import type { Coordinator, FindLimits, FoundRuns, RunsAnswer, RunsQuestion } from './coordinator.ts';
+import type { FindLimits, FoundRuns, RunCoordinator, RunsAnswer, RunsQuestion } from './coordinator.ts';
 
 /** Bounds the runs that one request returns. */
 const QUESTIONS_MAX = 512;
@@ -19,13 +19,13 @@ interface Request {
 }
 
 export class SharedLookups {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: RunCoordinator;
   readonly #calls = new Map<string, { readonly turns: Turns; waiting: Promise<unknown> | undefined }>();
   readonly #sending = new Turns();
   /** The request that still takes questions, for each of the few constant limits. */
   readonly #requests = new Map<FindLimits, Request>();
 
-  constructor(coordinator: Coordinator) {
+  constructor(coordinator: RunCoordinator) {
     this.#coordinator = coordinator;
   }
 

@@ -1,6 +1,6 @@
 /** What a flush job is told about streams: only about those in its fillings, however many the store has. */
 import { inSlices, type Sliced, Slicer } from '../base/slices.ts';
-import { type Coordinator, ONE_RUN } from '../coordinator/coordinator.ts';
+import { ONE_RUN, type RunCoordinator } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
 import type { ChunkForm } from '../record/chunk-form.ts';
 import type { SealedSlot } from '../ring/producer.ts';
@@ -39,7 +39,7 @@ export function* codecsIn(
 
 /** Of the streams in the fillings, and of `others`. Deleted streams are left out. */
 export async function logStartsOf(
-  coordinator: Coordinator,
+  coordinator: RunCoordinator,
   lane: Ring,
   slots: readonly SealedSlot[],
   others: Iterable<number>,

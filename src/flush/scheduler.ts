@@ -8,7 +8,7 @@ import type { Clock } from '../base/clock.ts';
 import { detached } from '../base/detached.ts';
 import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
-import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
+import type { CommitAnswer, CommitCoordinator, RunCoordinator } from '../coordinator/coordinator.ts';
 import type { LaneCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { isLoadFailure } from '../errors/load-failure.ts';
 import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
@@ -62,7 +62,7 @@ export interface LocalFilling {
 }
 
 export interface FlushOptions {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CommitCoordinator & RunCoordinator;
   readonly runner: JobRunner;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;

@@ -2,12 +2,12 @@
  * Tells a reader that what it was given has been cut since, and other records have taken those offsets: by another
  * process, that is, since truncations of its own it is told of. The epoch of the last record it has says so.
  */
-import { type Coordinator, type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
+import { type FoundRuns, ONE_RUN, type RunCoordinator } from '../coordinator/coordinator.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { SegmentAccess } from './segment-access.ts';
 
 export class CutWatch {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: RunCoordinator;
   readonly #segments: SegmentAccess;
   readonly #streamId: number;
   /** The last record that the reader was given; at first the one in front of where it starts, whoever has that. */
@@ -16,7 +16,7 @@ export class CutWatch {
 
   /** `start`: where the reader starts, and the epoch of the stream when that was chosen. */
   constructor(
-    coordinator: Coordinator,
+    coordinator: RunCoordinator,
     segments: SegmentAccess,
     streamId: number,
     start: { readonly offset: number; readonly epoch: number },

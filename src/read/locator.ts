@@ -1,5 +1,5 @@
 /** How a cursor learns where its next records lie. */
-import { type Coordinator, type FindLimits, type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
+import { type FindLimits, type FoundRuns, ONE_RUN, type RunCoordinator } from '../coordinator/coordinator.ts';
 import { MIB } from '../limits/limits.ts';
 import type { Follower } from './followers.ts';
 import type { Removals } from './removals.ts';
@@ -28,7 +28,7 @@ export interface Locator {
 
 /** Asks the coordinator itself. */
 export class DirectLocator implements Locator {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: RunCoordinator;
   readonly #removals: Removals;
   readonly #streamId: number;
   readonly #follower: Follower;
@@ -42,7 +42,13 @@ export class DirectLocator implements Locator {
   #runsBefore = 1;
 
   /** `known` answers the first `find`. */
-  constructor(coordinator: Coordinator, removals: Removals, streamId: number, follower: Follower, known?: FoundRuns) {
+  constructor(
+    coordinator: RunCoordinator,
+    removals: Removals,
+    streamId: number,
+    follower: Follower,
+    known?: FoundRuns,
+  ) {
     this.#known = known;
     this.#coordinator = coordinator;
     this.#removals = removals;

@@ -2,17 +2,17 @@
  * Compaction replaces objects, and what it replaced is gone after a grace. Whoever read a coordinate before and its
  * object after that looks the coordinate up again; an object that stays gone is lost.
  */
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { StatusCoordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 
 /** Lookups of the same offset that may find its object gone before that is an error. */
 const ATTEMPTS_MAX = 5;
 
 export class LostObjects {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: StatusCoordinator;
   #inRow = 0;
 
-  constructor(coordinator: Coordinator) {
+  constructor(coordinator: StatusCoordinator) {
     this.#coordinator = coordinator;
   }
 
@@ -30,7 +30,7 @@ export class LostObjects {
 }
 
 /** What `look` finds, which asks the coordinator for coordinates and reads their objects: again where one is gone. */
-export async function withoutLosing<Found>(coordinator: Coordinator, look: () => Promise<Found>): Promise<Found> {
+export async function withoutLosing<Found>(coordinator: StatusCoordinator, look: () => Promise<Found>): Promise<Found> {
   const lostObjects = new LostObjects(coordinator);
   for (;;) {
     try {

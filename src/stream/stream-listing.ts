@@ -1,7 +1,7 @@
 /** Listing streams by name: the options of `store.streams`, and a walk that holds one page at a time. */
 import { setImmediate } from '../base/event-loop.ts';
 import { inSlices, visit } from '../base/slices.ts';
-import type { Coordinator, StreamFilter } from '../coordinator/coordinator.ts';
+import type { StreamCoordinator, StreamFilter } from '../coordinator/coordinator.ts';
 import { invalid, optional, shown } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { isHiddenName } from '../record/feed-definition.ts';
@@ -40,7 +40,7 @@ function optionalText(name: string, value: unknown = ''): string {
 }
 
 /** The streams that pass the filter, without those that the store keeps for itself. */
-export async function userStreams(coordinator: Coordinator, filter: StreamFilter): Promise<StreamDescription[]> {
+export async function userStreams(coordinator: StreamCoordinator, filter: StreamFilter): Promise<StreamDescription[]> {
   const found = await coordinator.streams(filter);
   const streams: StreamDescription[] = [];
   await inSlices(visit(found, 0.1, (stream) => isHiddenName(stream.name) || streams.push(stream)));

@@ -5,7 +5,7 @@
  */
 import type { Announcer } from '../base/channels.ts';
 import { inSlices, visit } from '../base/slices.ts';
-import type { Coordinator } from '../coordinator/coordinator.ts';
+import type { RunCoordinator, StatusCoordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import type { FlushJob, TrackingSnapshot } from '../flush/flush-job.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
@@ -23,7 +23,7 @@ export type CutSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
 const STREAMS_AT_ONCE = 16;
 
 export interface CutSources {
-  readonly coordinator: Coordinator;
+  readonly coordinator: RunCoordinator & StatusCoordinator;
   readonly segments: SegmentAccess;
   readonly announcer: Announcer;
 }

@@ -1,6 +1,6 @@
 /** A stream's tracking state out of its segments: one snapshot and the deltas behind it, however long the stream is. */
 import { lru } from '../base/lru.ts';
-import type { Coordinator, FoundRun } from '../coordinator/coordinator.ts';
+import type { FoundRun, RunCoordinator, StatusCoordinator } from '../coordinator/coordinator.ts';
 import { decodeTracking, type TrackingEntry } from '../record/tracking-format.ts';
 import { TrackingState } from '../record/tracking-state.ts';
 import { CHUNK_TYPE } from '../segment/chunk-format.ts';
@@ -31,7 +31,7 @@ export interface LoadedTracking {
 
 /** `unflushed`: what frames of the WAL say behind the segments, in log order. */
 export function loadTracking(
-  coordinator: Coordinator,
+  coordinator: RunCoordinator & StatusCoordinator,
   segments: SegmentAccess,
   streamId: number,
   unflushed: readonly TrackingEntry[],
@@ -41,7 +41,7 @@ export function loadTracking(
 
 /** The same, once: rejects where an object was replaced meanwhile. */
 export async function readTracking(
-  coordinator: Coordinator,
+  coordinator: RunCoordinator & StatusCoordinator,
   segments: SegmentAccess,
   streamId: number,
   unflushed: readonly TrackingEntry[],

@@ -1,11 +1,11 @@
 /**
  * Which runs hold tracking that is still needed. Snapshots only ever supersede: what is not needed now never will be.
  */
-import type { Coordinator, FoundRun, RunReference } from '../../coordinator/coordinator.ts';
+import type { FoundRun, RunCoordinator, RunReference } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 
 /** The stream's needed runs in order; none when it was deleted meanwhile. */
-export function neededTracking(coordinator: Coordinator, streamId: number): Promise<readonly FoundRun[]> {
+export function neededTracking(coordinator: RunCoordinator, streamId: number): Promise<readonly FoundRun[]> {
   return unlessGone(coordinator.findTrackingRuns(streamId), []);
 }
 

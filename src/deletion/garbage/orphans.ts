@@ -4,7 +4,7 @@
  * for hours and then went on, or metadata restored from a backup, may leave some.
  */
 import type { SteadyTime } from '../../base/clock.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { ObjectCoordinator, StatusCoordinator } from '../../coordinator/coordinator.ts';
 import { flag, shown } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
@@ -63,7 +63,7 @@ const SWEEP_REFUSALS: ReadonlySet<string> = new Set([
 ]);
 
 export interface OrphanSearch {
-  readonly coordinator: Coordinator;
+  readonly coordinator: ObjectCoordinator & StatusCoordinator;
   readonly objects: ObjectStore;
   readonly storeId: Uint8Array;
   /** Kept since before what may be in the making was begun. */

@@ -3,7 +3,12 @@
  * pass the offset where a truncation in the ring lets its stream go on: the flush could not commit that any more.
  */
 import { Slicer } from '../../base/slices.ts';
-import { type Coordinator, ONE_RUN, type Trimmed } from '../../coordinator/coordinator.ts';
+import {
+  ONE_RUN,
+  type RetentionCoordinator,
+  type RunCoordinator,
+  type Trimmed,
+} from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Trim } from './retained.ts';
@@ -11,7 +16,7 @@ import type { RetentionTurns } from './retention.ts';
 import { TRIM_WORK, TrimTurns } from './trim-turns.ts';
 
 export interface TrimmingHost {
-  readonly coordinator: Coordinator;
+  readonly coordinator: RunCoordinator & RetentionCoordinator;
   /** Whether the stream has a truncation in the ring that is in no segment yet. */
   readonly hasTruncations: (streamId: number) => boolean;
   /** The log of the stream starts at `firstOffset` now, and not before unless `moved`. */

@@ -1,6 +1,6 @@
 /** Removes the oldest runs that retention no longer keeps. Their metadata tells, so no segment is read. */
 import { Slicer } from '../../base/slices.ts';
-import type { Coordinator, FoundRuns } from '../../coordinator/coordinator.ts';
+import type { FoundRuns, RunCoordinator } from '../../coordinator/coordinator.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { isEarly } from '../../base/early-time.ts';
 import type { Trim } from './retained.ts';
@@ -33,7 +33,7 @@ export function firstKept(front: FoundRuns, userBytes: number, config: StreamCon
 
 /** `trim` answers false for a stream that has to wait for the next pass. */
 export async function trimWholeRuns(
-  coordinator: Coordinator,
+  coordinator: RunCoordinator,
   streams: readonly StreamDescription[],
   now: number,
   trim: (trim: Trim) => Promise<boolean>,

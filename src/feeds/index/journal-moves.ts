@@ -7,8 +7,8 @@ import { required } from '../../base/assert.ts';
 import { backoff } from '../../base/backoff.ts';
 import type { Background, Task } from '../../base/background.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
-import type { FeedJournal, JournalSize } from '../../coordinator/feeds.ts';
+import type { CommitCoordinator } from '../../coordinator/coordinator.ts';
+import type { FeedCoordinator, FeedJournal, JournalSize } from '../../coordinator/feeds.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { writeJournalSegment } from './journal-segment.ts';
@@ -29,7 +29,7 @@ const RETRY_FIRST = 50;
 const RETRY_MAX = 1_000;
 
 export interface JournalMoveParts {
-  readonly coordinator: Coordinator;
+  readonly coordinator: CommitCoordinator & FeedCoordinator;
   readonly objects: ObjectStore;
   readonly storeId: Uint8Array;
   readonly background: Background;

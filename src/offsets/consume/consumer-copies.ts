@@ -1,5 +1,5 @@
 /** Erases the copies of waiting records that a deletion deadline forbids. */
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { StreamCoordinator } from '../../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
@@ -19,7 +19,7 @@ export async function shorten(stream: Stream, deletionDeadline: number): Promise
 
 /** Only reads. If the stream of any copy has a deadline, it returns the erasure of all that there are now. */
 export async function findErasure(
-  coordinator: Coordinator,
+  coordinator: StreamCoordinator,
   source: StreamDescription,
   copies: Stream,
 ): Promise<(() => Promise<void>) | undefined> {

@@ -6,7 +6,13 @@
 import { addIds } from '../../publishers/refused-ids.ts';
 import { required } from '../../base/assert.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
-import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../../coordinator/coordinator.ts';
+import type {
+  OffsetCalls,
+  OffsetCoordinator,
+  PublisherCoordinator,
+  PublisherMark,
+  TrackedOffsets,
+} from '../../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { crowdedOut } from '../../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
@@ -22,7 +28,7 @@ const REFUSALS_REMEMBERED = 1_000;
 type Call = NonNullable<ReturnType<OffsetCalls['get']>>;
 
 export interface SharedReferencesHost {
-  readonly coordinator: Coordinator;
+  readonly coordinator: OffsetCoordinator & PublisherCoordinator;
   readonly clock: Clock;
   /** Without it, publishers go by what they remember. */
   readonly marks?: MarkLookupsHost;

@@ -1,7 +1,7 @@
 /** Tracking with a WAL: deltas go into each stream's log, and the flush asks for snapshots. */
 import type { ChangeGate } from '../../base/change-gate.ts';
 import { SteadyTime } from '../../base/clock.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { RunCoordinator, StatusCoordinator } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import type { TrackingSnapshot } from '../../flush/flush-job.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
@@ -27,7 +27,7 @@ export interface TrackingLanes {
 }
 
 export class LogTrackers extends Trackers<StreamTracker> {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: RunCoordinator & StatusCoordinator;
   readonly #lanes: TrackingLanes;
   /** What the hosts of all trackers share. */
   readonly #host: Required<Pick<TrackerHost, 'clock' | 'settings' | 'later' | 'time'>>;
@@ -37,7 +37,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
   #untouched: Set<number> | undefined;
 
   constructor(
-    coordinator: Coordinator,
+    coordinator: RunCoordinator & StatusCoordinator,
     lanes: TrackingLanes,
     { clock, timers }: TimeSource,
     settings: TrackingSettings,

@@ -1,6 +1,11 @@
 /** What is known of one object: by the coordinator, and by the object store. */
 import { inSlices, mapped } from '../../base/slices.ts';
-import type { Coordinator, FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
+import type {
+  FoundRun,
+  ObjectCoordinator,
+  ObjectDescription,
+  StreamCoordinator,
+} from '../../coordinator/coordinator.ts';
 import { plainGeneration } from '../../coordinator/job.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
@@ -21,7 +26,7 @@ export interface DescribedObject extends ObjectDescription {
 
 /** Throws `ERR_MILLRACE_OBJECT_NOT_FOUND` for a key that the coordinator does not know. */
 export async function describeObject(
-  coordinator: Coordinator,
+  coordinator: ObjectCoordinator & StreamCoordinator,
   objects: ObjectStore,
   key: string,
 ): Promise<DescribedObject> {
@@ -40,7 +45,10 @@ export function forUsers(object: ObjectDescription): ObjectDescription {
   return { ...object, generation: plainGeneration(object.generation) };
 }
 
-export async function namedRuns(coordinator: Coordinator, key: string): Promise<DescribedObject['runs']> {
+export async function namedRuns(
+  coordinator: ObjectCoordinator & StreamCoordinator,
+  key: string,
+): Promise<DescribedObject['runs']> {
   const runs = await coordinator.objectRuns(key);
   const names = new Map<number, string>();
   for await (const page of pagesOfStreams(
@@ -52,7 +60,10 @@ export async function namedRuns(coordinator: Coordinator, key: string): Promise<
   return inSlices(mapped(runs, 4, (run) => ({ ...run, stream: names.get(run.streamId) })));
 }
 
-async function findObject(coordinator: Coordinator, key: string): Promise<ObjectDescription | undefined> {
+async function findObject(
+  coordinator: ObjectCoordinator & StreamCoordinator,
+  key: string,
+): Promise<ObjectDescription | undefined> {
   const [found] = await coordinator.classifyKeys([key]);
   const state = OBJECT_STATES.find((candidate) => candidate === found);
   if (state === undefined) return undefined;

@@ -1,6 +1,6 @@
 /** An object store that takes inline objects from the coordinator. Reads that start in one turn share a query. */
 import { setImmediate } from '../../base/event-loop.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { ObjectCoordinator } from '../../coordinator/coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
 import { MeteredObjectStore } from '../../object/metered-object-store.ts';
@@ -15,11 +15,11 @@ interface Query {
 }
 
 export class InlineReads extends MeteredObjectStore {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: ObjectCoordinator;
   /** Not sent yet. */
   #next: Query | undefined;
 
-  constructor(inner: ObjectStore, coordinator: Coordinator) {
+  constructor(inner: ObjectStore, coordinator: ObjectCoordinator) {
     super(inner);
     this.#coordinator = coordinator;
   }

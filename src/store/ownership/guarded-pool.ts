@@ -1,7 +1,7 @@
 /** What precedes every flush and rewrite: the job is tied to the directory of objects, and the location is claimed. */
 import type { Fence, FenceData } from '../../base/fence.ts';
 import type { FileSystem } from '../../base/file-system.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { ObjectCoordinator } from '../../coordinator/coordinator.ts';
 import { writeFailed } from '../../object/object-errors.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
@@ -10,7 +10,7 @@ import type { OwnerGuard } from './owner-guard.ts';
 
 export interface GuardedPoolParts {
   readonly fileSystem: FileSystem;
-  readonly coordinator: Coordinator;
+  readonly coordinator: ObjectCoordinator;
   readonly objects: ObjectStoreDescriptor;
   /** Absent in a shared store. */
   readonly fence: Fence | undefined;

@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import type { FileSystem } from '../../base/file-system.ts';
 import { writtenInPlaceAt } from '../../base/node-file-system.ts';
-import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
+import type { ObjectCoordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { STORE_FILE } from '../directory/identity.ts';
 import type { StorePaths } from '../directory/paths.ts';
@@ -18,7 +18,7 @@ export interface MoveParts {
   readonly fileSystem: FileSystem;
   readonly paths: StorePaths;
   readonly storeId: Uint8Array;
-  readonly coordinator: Coordinator;
+  readonly coordinator: ObjectCoordinator;
   /** A location that has no claim. */
   readonly objects: ObjectStore;
 }

@@ -8,7 +8,7 @@ import { changeFile } from '../../base/file-changes.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { readSmallFileSync } from '../../base/whole-file.ts';
 import { flat } from '../../base/write-text.ts';
-import type { Coordinator } from '../../coordinator/coordinator.ts';
+import type { ObjectCoordinator } from '../../coordinator/coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../../coordinator/object-key.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 import { WRITTEN_FILE } from '../directory/paths.ts';
@@ -20,7 +20,7 @@ const NOTE_BYTES_MAX = 128;
 
 export interface OwnObjectsParts {
   readonly fileSystem: FileSystem;
-  readonly coordinator: Coordinator;
+  readonly coordinator: ObjectCoordinator;
   /** Keeps the note, as does the location with a key under `prefix`. A shared store has only that. */
   readonly directory: string | undefined;
   readonly objects: ObjectStore;

@@ -3,7 +3,7 @@
  * rewrite half of any segment gives a full disk its first step.
  */
 import { alignUp } from '../../base/bytes.ts';
-import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
+import type { ObjectCoordinator, ObjectDescription, StatusCoordinator } from '../../coordinator/coordinator.ts';
 import { MIB } from '../../limits/limits.ts';
 import { RESERVE_BYTES } from '../directory/reserve-file.ts';
 import type { Reserve } from './reserve.ts';
@@ -20,7 +20,7 @@ type Sized = Pick<ObjectDescription, 'bytes' | 'liveRuns' | 'generation'>;
 
 export class ReserveSize {
   readonly #reserve: Reserve;
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: ObjectCoordinator & StatusCoordinator;
   readonly #grows: boolean;
   #wantedBytes = RESERVE_BYTES;
   /** The largest flushed segment. */
@@ -29,7 +29,7 @@ export class ReserveSize {
   #listedBytes = 0;
 
   /** `grows`: the option `growReserve`. */
-  constructor(reserve: Reserve, coordinator: Coordinator, grows: boolean) {
+  constructor(reserve: Reserve, coordinator: ObjectCoordinator & StatusCoordinator, grows: boolean) {
     this.#grows = grows;
     this.#reserve = reserve;
     this.#coordinator = coordinator;

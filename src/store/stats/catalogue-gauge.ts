@@ -3,7 +3,7 @@
  * cannot.
  */
 import type { Background } from '../../base/background.ts';
-import type { Coordinator, CoordinatorStats, SharedCoordinator } from '../../coordinator/coordinator.ts';
+import type { CoordinatorStats, SharedCoordinator, StatusCoordinator } from '../../coordinator/coordinator.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import type { StoreStats } from './stats.ts';
 
@@ -22,14 +22,14 @@ const NOTHING: CoordinatorStats = {
 };
 
 export class CatalogueGauge {
-  readonly #coordinator: Coordinator;
+  readonly #coordinator: StatusCoordinator;
   /** The same one, where the store writes inline objects. */
   readonly #inlining: SharedCoordinator | undefined;
   #latest: CoordinatorStats = NOTHING;
   #inline: StoreStats['inline'];
   #lostCommits: MillraceError | undefined;
 
-  constructor(coordinator: Coordinator, inlining: SharedCoordinator | undefined) {
+  constructor(coordinator: StatusCoordinator, inlining: SharedCoordinator | undefined) {
     this.#inlining = inlining;
     this.#coordinator = coordinator;
   }
