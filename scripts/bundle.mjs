@@ -20,7 +20,7 @@ const LIGHT_ENTRIES = ['cli', 'objects', 'postgres', 's3', 'server'];
 /** Read at run time: where they lie in `dist`, and which of them. */
 const ASSETS = [
   { folder: 'dist/wasm', files: /^kernel\/.*\.wasm$/ },
-  { folder: 'dist/src/products/server', files: /^openapi\.json$|^dashboard\/.*\.(html|css|svg|js)$/ },
+  { folder: 'dist/src/products/server', files: /^dashboard\/.*\.(html|css|svg|js)$/ },
 ];
 
 const OPTIONS = {
@@ -105,6 +105,7 @@ export async function bundle() {
   for (const name of Object.keys(workers))
     appendFileSync(join(ROOT, BUNDLE, `${name}.js`), `// millrace ${manifest.version}\n`);
   copyAssets();
+  await writeOpenApi();
   listRuntimeFiles(Object.keys(workers));
 }
 
@@ -167,4 +168,11 @@ function copyAssets() {
     for (const name of names.filter((each) => files.test(each)))
       cpSync(join(ROOT, folder, name), join(ROOT, BUNDLE, name));
   }
+}
+
+/** The server generates its own copy. This one is for tools that read the package without starting a server. */
+async function writeOpenApi() {
+  const { ROUTES } = await import('../dist/src/products/server/routes.js');
+  const { openApiText } = await import('../dist/src/products/server/openapi/document.js');
+  writeFileSync(join(ROOT, BUNDLE, 'openapi.json'), openApiText(ROUTES));
 }

@@ -6,6 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, suite, test } from 'node:test';
 import { build } from 'esbuild';
+import { openApiText } from '../../src/products/server/openapi/document.ts';
+import { ROUTES } from '../../src/products/server/routes.ts';
 import { shortOrLong } from '../support/length.ts';
 
 const ROOT: string = join(import.meta.dirname, '..', '..');
@@ -90,6 +92,10 @@ suite('installed into an empty project', () => {
     expectOutput('app.mjs', 'data-esm');
     const help = runNode(join('node_modules', 'millrace', 'dist', 'bundle', 'cli.js'), '--help');
     assert.match(help.stdout, /Usage: millrace/);
+  });
+
+  test('it has the OpenAPI document that the server generates', () => {
+    assert.equal(readFileSync(join(installed(), 'dist/bundle/openapi.json'), 'utf8'), openApiText(ROUTES));
   });
 
   test('only declarations that an entry reaches are shipped', () => {
@@ -279,7 +285,7 @@ suite('bundled by esbuild', () => {
       outExtension: { '.js': '.mjs' },
     });
     const dist = join(installed(), 'dist');
-    for (const name of ['kernel', 'dashboard', 'openapi.json']) {
+    for (const name of ['kernel', 'dashboard']) {
       cpSync(join(dist, 'bundle', name), join(outdir, name), { recursive: true });
     }
     // What lies in the package is not used any more.

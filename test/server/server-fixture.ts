@@ -1,17 +1,16 @@
-/** A store that is served, and a client that holds every answer against the OpenAPI file. */
+/** A store that is served, and a client that holds every answer against the OpenAPI document. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, request as httpRequest } from 'node:http';
-import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { OpenOptions, Store } from '../../src/index.ts';
+import { openApiText } from '../../src/products/server/openapi/document.ts';
+import { ROUTES } from '../../src/products/server/routes.ts';
 import { serve, type ServeOptions, type StoreServer } from '../../src/server.ts';
 import { atEnd } from '../support/at-end.ts';
 import { StoreFolder } from '../support/test-store.ts';
 
 export interface Operation {
   readonly operationId: string;
-  readonly parameters?: readonly { readonly $ref: string }[];
   readonly requestBody?: { readonly content: Readonly<Record<string, unknown>> };
   readonly responses: Readonly<Record<string, { readonly $ref?: string; readonly content?: Record<string, unknown> }>>;
 }
@@ -21,9 +20,7 @@ export interface OpenApi {
   readonly components: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
-const OPENAPI_FILE: string = join(import.meta.dirname, '..', '..', 'src', 'products', 'server', 'openapi.json');
-
-export const OPENAPI: OpenApi = JSON.parse(readFileSync(OPENAPI_FILE, 'utf8')) as OpenApi;
+export const OPENAPI: OpenApi = JSON.parse(openApiText(ROUTES)) as OpenApi;
 
 export interface Answer {
   readonly status: number;

@@ -1,11 +1,14 @@
-/** Files that the server hands out, read once: no path of a request ever reaches the file system. */
+/** Files that the server hands out, read or generated once: no path of a request ever reaches the file system. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { flat } from '../../base/write-text.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { Exchange } from './exchange.ts';
+import { openApiText } from './openapi/document.ts';
 import { passes } from './preconditions.ts';
 import { badRequest } from './problem.ts';
+import type { Route } from './router.ts';
 
 interface Asset {
   readonly mediaType: string;
@@ -15,10 +18,10 @@ interface Asset {
 
 const assets = new Map<string, Asset>();
 
-/** A file beside this module. */
-function assetOf(name: string, mediaType: string): Asset {
+/** Unless `load` makes the content, it is that of a file beside this module. */
+function assetOf(name: string, mediaType: string, load = () => contentOf(join(import.meta.dirname, name))): Asset {
   return assets.getOrInsertComputed(name, () => {
-    const body = contentOf(join(import.meta.dirname, name));
+    const body = load();
     return { mediaType, body, entityTag: `"${createHash('sha256').update(body).digest('base64url')}"` };
   });
 }
@@ -42,8 +45,9 @@ function sendAsset(exchange: Exchange, { mediaType, body, entityTag }: Asset, he
   if (passes(exchange, all)) exchange.send(200, mediaType, body, all);
 }
 
-export function getOpenApi(exchange: Exchange): void {
-  sendAsset(exchange, assetOf('openapi.json', 'application/json'), {});
+export function getOpenApi(exchange: Exchange, routes: readonly Route[]): void {
+  const asset = assetOf('openapi.json', 'application/json', () => Buffer.from(flat(openApiText(routes))));
+  sendAsset(exchange, asset, {});
 }
 
 /** Nothing but the files of the page itself, and no text that ever becomes markup or script. */

@@ -6,7 +6,7 @@ import { KIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import type { Exchange } from './exchange.ts';
 
-const PREVIEW_BYTES_MAX: number = 64 * KIB;
+export const PREVIEW_BYTES_MAX: number = 64 * KIB;
 
 /** The bytes that the query asks for, or 0 for whole records. */
 export function previewOf(exchange: Exchange): number {

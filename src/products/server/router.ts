@@ -1,12 +1,14 @@
 /** Finds the operation that a method and a path name. */
 import type { Exchange } from './exchange.ts';
+import type { Schemas } from './openapi/json-schema.ts';
+import type { Message } from './openapi/messages.ts';
 import { badRequest } from './problem.ts';
 
 export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** `{name}` stands for one segment of the path. */
   readonly path: string;
-  /** Its name in metrics, and in the OpenAPI file. */
+  /** Its name in metrics, and in the OpenAPI document. */
   readonly operation: string;
   /** Names of query parameters that it takes. */
   readonly query: readonly string[];
@@ -19,6 +21,15 @@ export interface Route {
   /** Answered without a token, and to pages of other origins: it holds nothing of the store. */
   readonly isOpen?: true;
   readonly handle: (exchange: Exchange) => Promise<void> | void;
+  /** The OpenAPI document is made of this and the fields below. It leaves out a route that has no summary. */
+  readonly summary?: string;
+  readonly description?: string;
+  /** Query parameters and headers. Generated clients may take them by position, so their order must stay. */
+  readonly parameters?: Schemas;
+  readonly body?: Message;
+  readonly responses?: Readonly<Record<number, Message>>;
+  /** The statuses of its errors, besides those that `openapi/document.ts` derives from the fields above. */
+  readonly problems?: readonly number[];
 }
 
 interface Match {

@@ -13,8 +13,8 @@ import { putConditionally, routePasses } from './preconditions.ts';
 import { HttpError } from './problem.ts';
 import { patched, settingsOf } from './stream-settings.ts';
 
-const LIST_DEFAULT = 100;
-const LIST_MAX = 1_000;
+export const LIST_DEFAULT = 100;
+export const LIST_MAX = 1_000;
 /** Counts cost a look at each stream. */
 const DETAILS_MAX = 100;
 const TRIM_NAMES: ReadonlySet<string> = new Set(['before', 'wait']);
