@@ -1,7 +1,7 @@
 /** What key compaction writes depends on the streams that change, not on those beside them or on the store's age. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { COMPACTED_GENERATION } from '../../src/compaction/common/generation.ts';
+import { COMPACTED_GENERATION } from '../../src/coordinator/job.ts';
 import { ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';

@@ -142,6 +142,24 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     assert.deepEqual(await garbageAt(7 * DAY - 60_000), [0, 0]);
   });
 
+  for (const [name, options, timestamp, day, copies] of [
+    ['holds if a replaced value is found in time', { cleanup: 'compact' }, undefined, 5.495, 1],
+    ['holds if old timestamps replace a value', { cleanup: 'compact' }, Date.UTC(2000, 0), 0, 1],
+    ['ends if a replaced value is found late', { cleanup: 'compact' }, undefined, 6, 0],
+    ['holds if an expired record is found in time', { retention: { maxAge: HOUR } }, Date.now() - 5 * DAY, 0, 1],
+    ['ends if an expired record is found late', { retention: { maxAge: HOUR } }, Date.now() - 6 * DAY, 0, 0],
+  ] as const) {
+    test(name, async (t) => {
+      const { enter, copiesAt } = siteOf(t);
+      const store = await enter({ compaction: false });
+      const stream = await store.stream('s', { ifNew: { ...options, compression: 'none', deletionDeadline: '7d' } });
+      for (const value of ['first', 'second'])
+        await stream.append(value, { key: 'k', ...(timestamp && { timestamp }) });
+      assert.equal(await copiesAt(store, day * DAY), copies);
+      assert.equal(await copiesAt(store, 7 * DAY), 0);
+    });
+  }
+
   test('is a minute for objects that were never committed, and a round lists no garbage', async (t) => {
     const { schema, enter, copiesAt, connect } = siteOf(t);
     const store = await enter();

@@ -105,6 +105,9 @@ function* standIns(state: State, stretches: readonly Stretch[], commit: CommitJo
     const run = only.get(streamId);
     if (digest === null || run?.firstOffset !== firstOffset || firstOffset < state.stream(streamId).firstOffset)
       continue;
+    // The inputs get their deletion deadline from the time of each run.
+    const { cleanup, deletionDeadline } = state.stream(streamId).config;
+    if (cleanup === 'compact' && deletionDeadline !== undefined) continue;
     const keys = run.parents.map(({ objectKey, byteOffset }) => runKey(numberOf(objectKey) ?? 0, byteOffset));
     if (createHash('sha256').update(keys.join()).digest('hex') === digest)
       folded.set(streamId, standIn(stretch, keys[0] as string));

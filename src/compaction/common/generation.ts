@@ -2,10 +2,9 @@
  * An object's `generation`: how often its data was merged, plus a base that says what key compaction left in it. The
  * coordinator keeps it together with the mark of a packed object.
  */
-import { PACKED_MARK, plainGeneration } from '../../coordinator/job.ts';
+import { COMPACTED_GENERATION, PACKED_MARK, plainGeneration } from '../../coordinator/job.ts';
 
 type Stored = Readonly<{ generation: number }>;
-export const COMPACTED_GENERATION = 256;
 export const TOMBSTONE_FREE_GENERATION = 512;
 
 /** Whether every stream in the object was key-compacted from its log start up to the end of its runs there. */

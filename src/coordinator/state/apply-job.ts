@@ -6,6 +6,7 @@ import type { JobCommitted, RangeCommitted } from './event.ts';
 import { findRow, type JobRows, rowsOfJob } from './input-rows.ts';
 import { endJob, markCommitted, settleObject } from './object-changes.ts';
 import { rowsOf } from './object-rows.ts';
+import { replacementOf } from './removal-time.ts';
 import {
   endOfReplacement,
   gapIn,
@@ -20,7 +21,7 @@ import { addRun } from './run-links.ts';
 import { NO_ROW, RUN } from './run-table.ts';
 import type { State } from './state.ts';
 import { reindex } from './stream-index.ts';
-import { wantObjectRewrite } from './stream-runs.ts';
+import { backdate, wantObjectRewrite } from './stream-runs.ts';
 
 interface MutablePlan extends StreamReplacement {
   readonly stream: StreamRow;
@@ -93,6 +94,7 @@ export function* applyJobCommitted(state: State, event: JobCommitted | RangeComm
     (plan) => 2 * planWork(plan),
     (plan) => {
       if (range !== undefined) dateCopies(state, plan);
+      dateReplacedValues(state, plan);
       const stretch = layOutStretch(state, plan);
       assert(typeof stretch !== 'string', 'a committed job replaces runs that follow each other');
       assert(gapIn(state, plan.stream, stretch) === undefined, 'a committed job leaves no gap');
@@ -119,6 +121,16 @@ function dateCopies(state: State, { stream, replacements }: StreamReplacement): 
   for (const { parents } of replacements) {
     for (const row of parents) wantObjectRewrite(state, stream, state.object(state.runs.get(row, RUN.objectNumber)));
   }
+}
+
+/** Any input may hold a value that a record of the job has replaced, and must go by that value's deadline. */
+function dateReplacedValues(state: State, { stream, replacements }: StreamReplacement): void {
+  if (stream.config.deletionDeadline === undefined || stream.config.cleanup !== 'compact') return;
+  const rows = replacements.flatMap(({ parents }) => parents);
+  const objects = [...new Set(rows.map((row) => state.object(state.runs.get(row, RUN.objectNumber))))];
+  const oldestCommit = objects.reduce((time, { committedAt }) => Math.min(time, committedAt), Infinity);
+  const replacedAt = rows.reduce((at, row) => Math.min(at, replacementOf(state, stream, row, oldestCommit)), Infinity);
+  for (const object of objects) backdate(state, stream, object, replacedAt);
 }
 
 /** Some of the output died between the claim and the commit, or is cut by a log start or a truncation. */

@@ -2,6 +2,7 @@
 import { assert } from '../../base/assert.ts';
 import { dateOf, stricter } from '../object-deadline.ts';
 import { dropTrimmedDates } from './references.ts';
+import { expiryOf, replacementOf } from './removal-time.ts';
 import type { ObjectRow, StreamRow } from './rows.ts';
 import { countTracking, countVisible, isBelow, killRun } from './run-links.ts';
 import { RUN } from './run-table.ts';
@@ -163,7 +164,17 @@ export function dropRuns(state: State, stream: StreamRow): void {
 
 /** Bytes of the run have died: its stream's deletion deadline starts to run for its object. */
 function wantRewrite(state: State, stream: StreamRow, row: number): void {
-  wantObjectRewrite(state, stream, state.object(state.runs.get(row, RUN.objectNumber)));
+  if (stream.config.deletionDeadline === undefined) return;
+  const object = state.object(state.runs.get(row, RUN.objectNumber));
+  wantObjectRewrite(state, stream, object);
+  backdate(state, stream, object, Math.min(expiryOf(state, stream, row), replacementOf(state, stream, row)));
+}
+
+/** Records in the object may have been removed at that time. An estimate makes it due now at the earliest. */
+export function backdate(state: State, { config }: StreamRow, object: ObjectRow, removedAt: number): void {
+  if (config.deletionDeadline === undefined || removedAt > state.now) return;
+  const date = Math.max(state.now, dateOf(removedAt, config.deletionDeadline));
+  object.rewriteBy = stricter(object.rewriteBy, date, state.now);
 }
 
 export function wantObjectRewrite(state: State, stream: StreamRow, object: ObjectRow): void {

@@ -105,6 +105,31 @@ suite('garbage under a deletion deadline', () => {
     assert.equal(machine.segments, 0);
   });
 
+  for (const [removed, options] of [
+    ['a replaced value', { cleanup: 'compact' }],
+    ['an expired record', { retention: { maxAge: HOUR } }],
+  ] as const) {
+    for (const [day, waiting] of [
+      [1.999, 1],
+      [5, 0],
+    ] as const) {
+      test(`waits for a long grace only if that fits: ${removed}, found on day ${day}`, async () => {
+        const machine = new Machine(Infinity);
+        const first = await machine.open({ compaction: { deleteGrace: '8d' } });
+        const stream = await first.stream('s', { ifNew: { ...options, compression: 'none', deletionDeadline: '10d' } });
+        for (const value of ['secret', 'public']) await stream.append(value, { key: 'k' });
+        await first.close();
+        machine.time.advance(day * 24 * HOUR - 5 * 60_000);
+        await using store = await machine.open();
+        await store.compact();
+        assert.equal((await store.objects({ state: 'deleting' })).length, waiting);
+        machine.time.jump(machine.time.now() + (10 - day) * 24 * HOUR);
+        await store.compact();
+        assert.equal(machine.segments, 'cleanup' in options ? 1 : 0);
+      });
+    }
+  }
+
   for (const compaction of [{}, { deleteGrace: HOUR }]) {
     test(`counts as overdue for as long as it cannot be deleted: ${JSON.stringify(compaction)}`, async () => {
       const [machine, store] = await oneSegment(deadline, { compaction });
