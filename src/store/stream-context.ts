@@ -34,7 +34,7 @@ export function streamContext(
   removals: Removals,
   exitFlush: ExitFlush,
   consumers: ConsumerTies,
-  guards: StoreGuards & Pick<StreamContext, 'findStream'>,
+  guards: StoreGuards & Pick<StreamContext, 'findStream' | 'changeStream'>,
 ): StreamContext {
   const { coordinator, segments, writer, followers, compression } = parts;
   const tail = tailOf(parts, removals, () => guards.trimming());
@@ -62,6 +62,7 @@ export function streamContext(
     }),
     pagesAhead: new PagesAhead(),
     findStream: (name) => guards.findStream(name),
+    changeStream: (stream, edit) => guards.changeStream(stream, edit),
     objectSize: (key) => parts.objects.size(key),
     loopShare: new LoopShare(),
     tail,

@@ -2,7 +2,7 @@
 import type { Announcer } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
-import type { StreamDescription } from '../record/stream-config.ts';
+import type { StreamConfig, StreamDescription } from '../record/stream-config.ts';
 import type { BatchSource } from '../read/cursor.ts';
 import type { Lane } from '../append/lane.ts';
 import type { Spill } from '../read/spill.ts';
@@ -10,6 +10,7 @@ import type { InfoSource, StreamInfo } from '../read/stream-info.ts';
 import type { ConsumerOffset } from '../tracking/consumers.ts';
 import type { OffsetGuards } from '../tracking/offset-guards.ts';
 import type { Trackers } from '../tracking/trackers.ts';
+import type { StreamOptions } from './stream-options.ts';
 import type { CallOrder } from './call-order.ts';
 import type { PagesAhead } from './feed/pages-ahead.ts';
 import type { StreamTail } from './tail.ts';
@@ -72,6 +73,8 @@ export interface StreamContext extends BatchSource, InfoSource {
   laneFor(streamId: number): Lane;
   /** The `Stream` of that name, as it is. Naming that type here would make an import cycle. */
   findStream(name: string): Promise<{ info(): Promise<StreamInfo> } | undefined>;
+  /** Configures a stream without opening it. Each option that `edit` returns replaces the previous one whole. */
+  changeStream(stream: StreamDescription, edit: (config: StreamConfig) => StreamOptions): Promise<StreamDescription>;
   objectSize(key: string): Promise<number | undefined>;
   readonly tail: StreamTail;
   /** Who decides a batch or a conditional append. */

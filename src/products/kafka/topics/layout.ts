@@ -2,12 +2,15 @@
 import type { StreamConfig, StreamDescription } from '../../../index.ts';
 import { TOPIC_MARK_FORMAT, TOPIC_MARK_KEY } from '../../../internal.ts';
 import { KafkaError } from '../errors.ts';
-import { type Configs, SETTINGS, type Setting } from './stream-settings.ts';
+import { type Configs, SETTINGS } from './stream-settings.ts';
 
 /** Of one topic, and of all that one request creates. */
 export const PARTITIONS_MAX = 10_000;
 
 const LEGAL_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
+
+/** What the partitions take from partition 0. Only the application can set a deletion deadline. */
+export const TOPIC_SETTINGS: readonly (keyof StreamConfig)[] = [...SETTINGS, 'deletionDeadline'];
 
 /** Partition 0's mark decides. The others have copies, which stand in where a release up to 0.2.0 dropped it. */
 export interface Mark {
@@ -16,7 +19,7 @@ export interface Mark {
   readonly partitions: number;
   readonly configs: Configs;
   /** In partition 0, while the others may be missing or out of date: the settings that they must take from it. */
-  readonly unsettled?: readonly Setting[];
+  readonly unsettled?: readonly (keyof StreamConfig)[];
   /** In the others: the stream id of partition 0. */
   readonly head?: number;
   /** In the others: a client has asked to delete the topic. */
@@ -50,7 +53,8 @@ export function markOf({ name, config }: Pick<StreamDescription, 'name' | 'confi
   if (!Number.isInteger(partitions) || partitions < 1 || partitions > PARTITIONS_MAX) return undefined;
   if (!configs || Object.values(configs).some((value) => typeof value !== 'string')) return undefined;
   if (name === mark.topic ? head !== undefined : !Number.isSafeInteger(head)) return undefined;
-  const isSound = Array.isArray(unsettled) && unsettled.every((setting: Setting) => SETTINGS.includes(setting));
+  const isSound =
+    Array.isArray(unsettled) && unsettled.every((setting: keyof StreamConfig) => TOPIC_SETTINGS.includes(setting));
   return isSound ? (mark as Mark) : undefined;
 }
 

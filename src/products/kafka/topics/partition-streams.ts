@@ -43,23 +43,23 @@ export class PartitionStreams {
     return this.#each(topic.name, 0, topic.partitionCount, (_, stream) => configOf({ ...stream?.config, ...settings }));
   }
 
-  /** Makes the partitions `from` to `to - 1` exist, with the topic's mark and these settings. */
-  provide(topic: StoredTopic, from: number, to: number, settings: StreamOptions = {}): Promise<void> {
+  /** Makes the partitions `from` to `to - 1` exist, with the topic's mark. */
+  provide(topic: StoredTopic, from: number, to: number): Promise<void> {
     const { catalogue } = this.#store;
     return this.#each(topic.name, from, to, (name, stream) =>
       stream === undefined
         ? catalogue.create(name, { ...topic.head.config, metadata: marked({}, copyOf(topic)) })
-        : catalogue.change(stream, (config) => ({ ...settings, metadata: marked(config, copyOf(topic)) })),
+        : this.#mark(stream, copyOf(topic)),
     );
   }
 
   /** Completes what partition 0's mark announces. */
   async settle(topic: StoredTopic): Promise<void> {
-    const { unsettled, ...settled } = topic.mark;
-    if (unsettled === undefined || topic.partitionCount === 1) return;
-    const settings = Object.fromEntries(unsettled.map((setting) => [setting, topic.head.config[setting] ?? null]));
-    await this.provide(topic, 1, topic.partitionCount, settings);
-    await this.#mark(topic.head, settled);
+    if (topic.mark.unsettled === undefined || topic.partitionCount === 1) return;
+    await this.#store.catalogue.settleTopic(topic.head, (head) => {
+      const mark = markOf(head) ?? topic.mark;
+      return this.provide({ ...topic, head, mark }, 1, mark.partitions);
+    });
   }
 
   /** Deletes those of the partitions `from` to `to - 1` that were made for the topic and have never had a record. */
