@@ -104,6 +104,18 @@ suite('a replica whose target loses objects', () => {
     assert.deepEqual([scene.failures, store.hasLeftReplicaBehind], [[], false]);
   });
 
+  test('does not check at every call under a retain of 0, but within seconds', async (t) => {
+    const scene = new Scene(t);
+    const store = await replicatedStore(scene, 0);
+    const listingsAfter = async (milliseconds: number): Promise<number> => {
+      scene.requests.length = 0;
+      scene.skew += milliseconds;
+      for (let call = 0; call < 5; call += 1) await append(store, 'a').then(() => store.replicated());
+      return scene.requests.filter((request) => request === 'list segments/').length;
+    };
+    assert.deepEqual([await listingsAfter(6_000), await listingsAfter(0), await listingsAfter(6_000)], [1, 0, 1]);
+  });
+
   test('checks once an hour with four listings and no read, also with ten times the segments', async (t) => {
     for (const segments of [3, 30]) {
       const scene = new Scene(t);

@@ -41,6 +41,9 @@ const PIECES_AT_ONCE = 2;
 const COPIED_HERE_BYTES_MAX: number = 256 * KIB;
 /** The target is checked for lost objects this often, or once in `retain` if that is shorter. */
 const RECHECK_INTERVAL_MAX = 3_600_000;
+/** However short `retain` is, checks take about one request a second: five, and one more for every 1,000 objects. */
+const RECHECK_INTERVAL_MIN = 5_000;
+const RECHECK_INTERVAL_PER_OBJECT = 1;
 
 export interface Shipping {
   readonly source: ReplicaSource;
@@ -68,6 +71,8 @@ export class Shipper {
   #sweptAt = 0;
   /** When the last listing of the target began, in monotonic time. */
   #listedAt: number;
+  /** How many objects that listing showed. */
+  #listedCount = 0;
   /** The sizes of the segments that the listing showed and that may be newer than the latest point, by key. */
   readonly #unvouched = new Map<string, number>();
   #manifest: SentManifest | undefined;
@@ -117,7 +122,8 @@ export class Shipper {
   get isRecheckDue(): boolean {
     const { source, retain } = this.#shipping;
     const age = source.environment.clock.monotonic() - this.#listedAt;
-    return this.isUsable && age >= Math.min(retain, RECHECK_INTERVAL_MAX);
+    const least = RECHECK_INTERVAL_MIN + this.#listedCount * RECHECK_INTERVAL_PER_OBJECT;
+    return this.isUsable && age >= Math.min(Math.max(retain, least), RECHECK_INTERVAL_MAX);
   }
 
   /**
@@ -137,9 +143,15 @@ export class Shipper {
     await this.#noteOptions();
     const [lost, point] = [new Set(this.#needed), backupKey(this.#latest.number)];
     if ((await place.objects.size(point)) === undefined) lost.add(point);
-    for (const prefix of [PIECE_PREFIX, SEGMENT_PREFIX])
-      for await (const { key } of place.objects.list(prefix)) lost.delete(key);
+    let count = 0;
+    for (const prefix of [PIECE_PREFIX, SEGMENT_PREFIX]) {
+      for await (const { key } of place.objects.list(prefix)) {
+        lost.delete(key);
+        count += 1;
+      }
+    }
     this.#listedAt = begunAt;
+    this.#listedCount = count;
     this.isUsable = lost.size === 0;
     return [...lost];
   }
@@ -189,6 +201,7 @@ export class Shipper {
       this.#listed.add(key);
       if (modifiedAt >= vouchedUntil) this.#unvouched.set(key, bytes);
     }
+    this.#listedCount = this.#listed.size;
   }
 
   async #noteOptions(): Promise<void> {
