@@ -37,6 +37,26 @@ export async function interruptibly(
   }
 }
 
+/**
+ * Runs a read that may wait behind the upgrade of another process. It holds up nobody, and the server's lock timeout
+ * ends it, so closing the connection is enough. That also works on a standby, whose transactions have no id.
+ */
+export async function readUnlessAborted<Answer>(
+  session: Session,
+  signal: AbortSignal | undefined,
+  read: () => Promise<Answer>,
+): Promise<Answer> {
+  if (signal === undefined) return read();
+  throwIfAborted(signal);
+  const forget = onAbort(signal, () => void Promise.allSettled([session.hangUp()]));
+  try {
+    return await read();
+  } finally {
+    forget();
+    throwIfAborted(signal);
+  }
+}
+
 /** By its id, because a pooler may have given its server process to another client by now. */
 async function endTransaction(connect: () => Database, id: string): Promise<void> {
   const database = connect();

@@ -22,7 +22,7 @@ export function openSharedReader(
   component: CoordinatorComponent,
 ): Promise<Store> {
   return closingOnFailure(async (opened) => {
-    const { settings, ...timed } = await connect(environment, given, component, opened);
+    const { settings, ...timed } = await connect(environment, given, component, opened, { signal: given.signal });
     const opening = beginOpening(environment, settings, opened);
     const { coordinator } = timed;
     const location = await openObjects({ ...opening, coordinator, directory: undefined }, sharedPaths(opening));

@@ -265,6 +265,38 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
     assert.deepEqual(await readable(all), await readable(server.options.user));
   });
 
+  test('a user that writes as one role and reads as another may use the new tables', async (t) => {
+    const site = new Site(t);
+    const { schema } = site;
+    await site.fill(3);
+    const [user, writer, reader] = [`both_${schema}`, `writer_${schema}`, `reader_${schema}`];
+    await server.script(`CREATE ROLE ${writer}; CREATE ROLE ${reader};
+      CREATE ROLE ${user} LOGIN PASSWORD 'word' IN ROLE ${writer}, ${reader};
+      GRANT USAGE ON SCHEMA ${schema} TO ${user};
+      GRANT INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA ${schema} TO ${writer};
+      GRANT SELECT ON ALL TABLES IN SCHEMA ${schema} TO ${reader}`);
+    await site.open();
+    await useAll(await site.open(INLINE, { user, password: 'word', migrate: false }));
+  });
+
+  test('a signal ends the wait of a writer or a reader behind an upgrade, which goes on', async (t) => {
+    const site = new Site(t);
+    const [contents, holder] = [await site.fill(3), await server.connect()];
+    atEnd(t, () => holder.end());
+    await holder.query(`BEGIN; LOCK TABLE ${site.schema}.schema_versions IN ACCESS SHARE MODE`);
+    const upgrading = site.open();
+    await waiting(1);
+    const stopping = new AbortController();
+    const { signal } = stopping;
+    const ends = [site.open({ signal }), site.open({ signal, readOnly: true })].map((opening) =>
+      assert.rejects(opening, { code: 'ERR_MILLRACE_ABORTED' }),
+    );
+    await waiting(3);
+    stopping.abort();
+    await Promise.all(ends).finally(() => holder.query('COMMIT'));
+    assert.deepEqual(await contentsOf(await upgrading), contents);
+  });
+
   test("a signal ends the wait for a dump's lock or for another upgrade, and leaves nothing waiting", async (t) => {
     const site = new Site(t);
     const [contents, holder] = [await site.fill(3), await server.connect()];
