@@ -8,7 +8,7 @@ import { atOnce } from '../../src/base/slices.ts';
 import { JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
 import { layOut } from '../../src/compaction/job/layout-planner.ts';
 import { findJobs } from '../../src/compaction/plan/plan.ts';
-import { CLEANER_INTERVAL } from '../../src/compaction/view/grace.ts';
+import { CLEANER_INTERVAL, graceOf } from '../../src/compaction/view/grace.ts';
 import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
 import { cutSteps, fitsOneStep, InputRuns } from '../../src/compaction/job/step-planner.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
@@ -19,12 +19,9 @@ import { claimJob } from '../../src/coordinator/commands/job-commands.ts';
 import { confirmDeleted, expire, reserveObjects } from '../../src/coordinator/commands/object-commands.ts';
 import { createStream } from '../../src/coordinator/commands/create-streams.ts';
 import { trimStream } from '../../src/coordinator/commands/stream-commands.ts';
-import {
-  COORDINATOR_TIMES_DEFAULT,
-  type CoordinatorTimes,
-  type RunReference,
-} from '../../src/coordinator/coordinator.ts';
+import { COORDINATOR_TIMES_DEFAULT, type RunReference } from '../../src/coordinator/coordinator.ts';
 import type { Job, JobOutput, JobPlan } from '../../src/coordinator/job.ts';
+import { describeDeadline, timeLeft } from '../../src/coordinator/object-deadline.ts';
 import { streamsWithExcessRuns } from '../../src/coordinator/queries/due-queries.ts';
 import { objectsToDelete, runsOfObject } from '../../src/coordinator/queries/object-queries.ts';
 import { findRuns } from '../../src/coordinator/queries/stream-queries.ts';
@@ -33,6 +30,7 @@ import { violations } from '../../src/coordinator/state/invariants.ts';
 import type { StreamRow } from '../../src/coordinator/state/rows.ts';
 import { State } from '../../src/coordinator/state/state.ts';
 import { firstKept } from '../../src/retention/whole-runs.ts';
+import { shortenedGrace } from '../../src/store/maintenance/garbage-plan.ts';
 import { DeadlineWatch } from './deadlines.ts';
 import { EventQueue } from './event-queue.ts';
 import { FleetView } from './fleet-view.ts';
@@ -83,7 +81,7 @@ export class Fleet {
   readonly measures: Measures = newMeasures();
   readonly deadlines: DeadlineWatch = new DeadlineWatch();
   readonly #options: FleetOptions;
-  readonly #times: CoordinatorTimes;
+  readonly #shortestDeadline: number;
   readonly #state: State = new State();
   readonly #queue: EventQueue = new EventQueue(START);
   readonly #streams: readonly SimulatedStream[];
@@ -96,8 +94,9 @@ export class Fleet {
   constructor(options: FleetOptions) {
     const { workload, settings, seed } = options;
     this.#options = options;
-    this.#times = { ...COORDINATOR_TIMES_DEFAULT, deleteGrace: settings.deleteGrace };
     this.#streams = makeStreams(workload);
+    const deadlines = this.#streams.map(({ config }) => config.deletionDeadline ?? Infinity);
+    this.#shortestDeadline = deadlines.reduce((least, deadline) => Math.min(least, deadline), Infinity);
     this.#maker = new ObjectMaker(this.#streams, workload, new SeededRandom(seed));
     for (const { name, config } of this.#streams) this.#run(createStream(this.#state, name, config));
     const configs = new Map(this.#streams.map(({ config }, index) => [index + 1, config]));
@@ -152,7 +151,7 @@ export class Fleet {
     if (this.#running > 0) return;
     this.#tick();
     const { settings } = this.#options;
-    const view = this.#view.load();
+    const view = { ...this.#view.load(), shortestDeadline: this.#shortestDeadline };
     const plans = atOnce(findJobs({ view, settings })).reverse();
     this.#waiting = plans.map((plan) => {
       assert(plan.sweep === undefined, 'the keys of a simulated stream fit in one step');
@@ -242,12 +241,16 @@ export class Fleet {
       const front = findRuns(this.#state, stream, 0, EVERYTHING);
       this.#die(streamId, firstKept(front, stream.userBytes, stream.config, now));
     }
-    this.#run(expire(this.#state, this.#times));
+    this.#run(expire(this.#state, COORDINATOR_TIMES_DEFAULT));
   }
 
   #clean(): void {
     this.#tick();
-    const keys = objectsToDelete(this.#state, this.#state.now - this.#times.deleteGrace, DELETE_AT_ONCE);
+    let least = Infinity;
+    for (const { rewriteBy, stateAt } of this.#state.byState.deleting)
+      least = Math.min(least, timeLeft({ ...describeDeadline(rewriteBy), stateAt }));
+    const grace = shortenedGrace(graceOf(this.#options.settings), this.#shortestDeadline, least, false);
+    const keys = objectsToDelete(this.#state, this.#state.now - grace, DELETE_AT_ONCE);
     if (keys.length === 0) return;
     this.#run(confirmDeleted(this.#state, keys));
     this.deadlines.gone(keys, this.#state.now);
@@ -277,7 +280,7 @@ export class Fleet {
 
   #reserve(count: number): readonly string[] {
     this.#tick();
-    return this.#run(reserveObjects(this.#state, count, 0, this.#times)).keys;
+    return this.#run(reserveObjects(this.#state, count, 0, COORDINATOR_TIMES_DEFAULT)).keys;
   }
 
   #tick(): void {

@@ -37,10 +37,10 @@ suite('a simulated fleet', () => {
     assert.ok((jobs['deletion deadline']?.jobs ?? 0) > 0);
   });
 
-  test('misses deadlines that are shorter than the grace of deletions', () => {
+  test('keeps deadlines that are shorter than the grace of deletions', () => {
     const { figures } = run({}, { deleteGrace: 61 * 60_000 });
-    assert.ok(figures.deadlinesMissed > 0);
-    assert.ok(figures.worstLatenessMinutes > 0);
+    assert.equal(figures.deadlinesMissed, 0);
+    assert.ok(figures.deadlinesMet > 0);
   });
 
   test('reads a stream with ten times fewer requests after merging', () => {
