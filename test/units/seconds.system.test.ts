@@ -64,6 +64,16 @@ test('a limit in seconds is refused, whether or not the stream exists', async (t
   await assert.rejects(folder.open({ replica: { target: `${folder.dir}-replica`, retain: 604_800 } }), IN_SECONDS);
 });
 
+test('a time of compaction in seconds is refused, but not with a unit or where the store remembers it', async (t) => {
+  const folder = new StoreFolder(t);
+  for (const name of ['tombstoneRetention', 'deleteGrace', 'maxAge'] as const) {
+    await assert.rejects(folder.open({ compaction: { [name]: 604_800 } }), IN_SECONDS);
+    for (const time of [24 * HOUR, '604800ms']) await (await folder.open({ compaction: { [name]: time } })).close();
+    await using store = await folder.open({ compaction: { targetBytes: 604_800 } });
+    assert.equal(store.catalogue.compaction[name], 604_800);
+  }
+});
+
 test('a stream that has such a limit keeps working, and passes it to its dead letters', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('s', { ifNew: { deletionDeadline: '604800ms' } });
