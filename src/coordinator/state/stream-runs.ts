@@ -124,12 +124,14 @@ export function truncateRuns(state: State, stream: StreamRow, nextOffset: number
     const row = stream.runs.at(stream.runs.length - 1);
     if (runs.get(row, RUN.endOffset) <= nextOffset) break;
     countVisible(state, stream, row, -1);
-    wantRewrite(state, stream, row);
     if (runs.get(row, RUN.firstOffset) < nextOffset) {
+      // Its oldest records stay, so their times do not count yet.
+      wantObjectRewrite(state, stream, state.object(runs.get(row, RUN.objectNumber)));
       runs.set(row, RUN.endOffset, nextOffset);
       countVisible(state, stream, row, 1);
       break;
     }
+    wantRewrite(state, stream, row);
     countTracking(state, stream, row, -1);
     stream.runs.pop();
     killRun(state, row);
