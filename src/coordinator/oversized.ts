@@ -1,7 +1,6 @@
 /**
  * When a stream is so far above `retention.maxBytes` that its oldest run must be read and cut, because waiting for the
- * whole run to go would take too long. Except in tables, only runs that compaction wrote are cut.
- * `postgres/due-streams.ts` has the same rule in SQL.
+ * whole run to go would take too long. `postgres/due-streams.ts` has the same rule in SQL.
  */
 import type { FoundRun, OversizedStream } from './coordinator.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Finds where `retention.maxBytes` cuts a merged run. Removing whole runs is not enough, for merges join a
- * slow stream's oldest records to its newest.
+ * Finds where `retention.maxBytes` cuts a run. Removing whole runs is not enough, for merges join a slow stream's
+ * oldest records to its newest, and one flush can be larger than the limit.
  */
 import { inSlices, Slicer, visit } from '../base/slices.ts';
 import { textBytes } from '../base/write-text.ts';

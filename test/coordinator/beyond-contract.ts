@@ -236,7 +236,7 @@ function dueStreams(open: OpenCoordinator): void {
 }
 
 function oversizedStreams(open: OpenCoordinator): void {
-  test('streams are oversized while a merged run keeps them far above their limit', async (t) => {
+  test('streams are oversized while a run keeps them far above their limit', async (t) => {
     const opened = await open(new ManualClock(BENCH_START), BENCH_TIMES);
     t.after(() => opened.dispose());
     const { coordinator } = opened;
@@ -245,7 +245,7 @@ function oversizedStreams(open: OpenCoordinator): void {
     for (const maxBytes of limits) ids.push(await makeStream(coordinator, `s${maxBytes}`, { retention: { maxBytes } }));
     for (const streamId of ids) await commitRuns(coordinator, [sampleRun(streamId, 0, 100)]);
     const named = async (): Promise<number[]> => (await coordinator.oversizedStreams()).map(({ maxBytes }) => maxBytes);
-    assert.deepEqual(await named(), []);
+    assert.deepEqual(await named(), [100, 600]);
     const inputKeys = (await coordinator.listObjects({})).map(({ key }) => key);
     const job = (await coordinator.claimJob('worker', { kind: 'merge', inputKeys, hints: {} }, 60_000))!;
     const outputs = [mergedOutput(job, await reserveKey(coordinator))];

@@ -268,6 +268,7 @@ test('trims and retention wait for a truncation in the ring, and never pass it',
   await assert.rejects(stream.trim(26), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
   await stream.trim(17);
   assert.deepEqual(await texts(stream.read()), numbered(8, 'new ', 17));
+  await stream.configure({ retention: null });
   await store.close();
   store = await folder.open();
   stream = await store.stream('a');

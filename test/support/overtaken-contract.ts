@@ -95,7 +95,7 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
     assert.deepEqual(Object.fromEntries((await coordinator().trackedOffsets(streamId)).offsets), markerAt(4));
   });
 
-  test(`${name}: a spared table is never due by its size, but oversized whoever wrote it`, async (t) => {
+  test(`${name}: a spared table is never due by its size, but oversized like any stream`, async (t) => {
     const coordinator = (await subjectOf(t, open)).coordinator();
     const ids: number[] = [];
     for (const cleanup of ['delete', 'compact'] as const) {
@@ -106,7 +106,7 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
     assert.deepEqual(await coordinator.dueStreams('runs'), [ids[0]]);
     assert.deepEqual(
       (await coordinator.oversizedStreams()).map(({ streamId }) => streamId),
-      [ids[1]],
+      ids,
     );
   });
 }

@@ -91,7 +91,7 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest JOIN ${objects} AS object ON object.number = object_number
     WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${CUT_ABOVE} * ${MAX_BYTES}
-      AND (generation > 0 OR ${IS_TABLE}) AND ${within('stream_id')}
+      AND ${within('stream_id')}
       AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
         > ${CUT_ABOVE} * ${MAX_BYTES}
     ORDER BY stream_id`;

@@ -28,8 +28,6 @@ function oversized(state: State, stream: StreamRow): OversizedStream | undefined
   for (let index = stream.heldRuns; index < stream.runs.length; index += 1) {
     const row = stream.runs.at(index);
     if (state.runs.get(row, RUN.records) === 0) continue;
-    const { generation } = state.object(state.runs.get(row, RUN.objectNumber));
-    if (generation === 0 && stream.config.cleanup !== 'compact') return undefined;
     const oldest = foundRun(state, row);
     const found = { streamId, maxBytes, userBytes, firstOffset, objectKey: oldest.objectKey };
     return isOversized(found, oldest) ? found : undefined;

@@ -1,4 +1,4 @@
-/** `retention.maxBytes` inside the runs that compaction has joined. */
+/** `retention.maxBytes` inside runs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { RecordInput, Store, Stream } from '../../../src/index.ts';
@@ -72,15 +72,19 @@ for (const cleanup of ['delete', 'compact'] as const) {
   });
 }
 
-test('a single flush above the limit is cut once compaction has rewritten it', async (t) => {
-  const host = new SimulatedHost(t);
-  const store = await host.open();
-  const log = await store.stream('log', { ifNew: { retention: { maxBytes: 1_000 } } });
-  await log.appendMany(records(100));
-  await store.flush();
-  await host.pass(35 * MINUTE, 35);
-  assert.equal(await countOf(log), 10);
-});
+for (const compression of ['zstd', 'lz4'] as const) {
+  test(`one compact() cuts a flush above the limit and frees its space, with ${compression}`, async (t) => {
+    const store = await new SimulatedHost(t).open();
+    const log = await store.stream('log', { compression });
+    await log.appendMany(records(1_000));
+    await store.flush();
+    await flushOneMore(store, [log]);
+    await log.configure({ retention: { maxBytes: 1_000 } });
+    await store.compact();
+    assert.equal(await countOf(log), 10);
+    assert.ok((await store.objects()).every(({ bytes }) => bytes < 20_000));
+  });
+}
 
 test('truncated records do not count towards what a cut keeps', async (t) => {
   const store = await new SimulatedHost(t).open();
