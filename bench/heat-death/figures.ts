@@ -105,7 +105,6 @@ export function measuresOf(results: readonly VariantResult[], scenario: Scenario
       commits * trackingFrameBytes(ENTRY_BYTES),
     ),
     bytes('trailers', 'tracking stored per flush', deltaBytes, deltas * chunkBytes(deltaBytes, 0)),
-    count('eviction', 'references', last.references, readers + Math.ceil(last.hours)),
   ];
   if (fixed !== undefined) {
     measures.push(bytes('adaptive interval', 'tracking in the WAL per second', perSecond(last), perSecond(fixed)));

@@ -40,12 +40,9 @@ export interface Sample {
   /** Runs that opening the stream reads. */
   readonly runsToOpen: number;
   readonly segments: number;
-  readonly references: number;
 }
 
 const SAMPLES = 168;
-/** A reader that comes once an hour, commits once, and is never seen again. */
-const VISITOR_EVERY = 3_600;
 const COMPACT_EVERY = 300;
 /** Seconds between looks at what retention and the grace of deletions let go. */
 const CLEAN_EVERY = 60;
@@ -69,7 +66,6 @@ export async function runScenario(
   const samples: Sample[] = [];
   for (let second = 0; second < seconds; second += 1) {
     store.append(values[second % values.length] as Uint8Array, recordBytes);
-    if (second % VISITOR_EVERY === 0) void store.tracker.store(`visitor-${second / VISITOR_EVERY}`, second, false);
     for (let at = second; at < second + 1; at += step) {
       if (at % commitEvery < step) commit(store, names, second);
       await store.advance(step * 1_000);
@@ -90,7 +86,7 @@ function commit({ tracker }: SimulatedStore, names: readonly string[], second: n
 
 async function take(store: SimulatedStore, second: number, retentionBytes: number): Promise<Sample> {
   const totals = await store.totals();
-  const { interval, references } = store.tracker.stats();
+  const { interval } = store.tracker.stats();
   return {
     hours: second / 3_600,
     writtenUserBytes: store.stream.userBytes,
@@ -103,7 +99,6 @@ async function take(store: SimulatedStore, second: number, retentionBytes: numbe
     interval,
     runsToOpen: await store.trackingRuns(),
     segments: totals.segments,
-    references,
   };
 }
 
