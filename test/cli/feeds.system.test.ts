@@ -154,6 +154,17 @@ test('a read through a server fails for records that go after its answer has beg
   assert.match(stderr, /lacks records .* position 300;/);
 });
 
+test('a read through a server does not fail for a stream that was deleted before a long answer', async (t) => {
+  const { store, server } = await served(t, {}, { wal: { slots: 2, slotBytes: 4 * 1024 * 1024 } });
+  await store.feed('all', { prefix: '' });
+  await (await store.stream('kept')).appendMany(Array<string>(300).fill('\0'.repeat(6_000)));
+  await (await store.stream('lost')).append('lost');
+  await store.deleteStream('lost');
+  assert.equal((await output('read', server.url, '--feed', 'all')).replaceAll('\0', ''), '\n'.repeat(300));
+  for (const route of ['records', 'follow'])
+    assert.equal((await fetch(`${server.url}/v1/feeds/all/${route}?reading=x`)).status, 400);
+});
+
 test('offsets shows waiting records and dead letters, and no listing shows where they are kept', async (t) => {
   const { store, server, folder } = await served(t);
   const stream = await store.stream('s');

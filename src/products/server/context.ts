@@ -5,6 +5,7 @@ import type { Feed, Store, Stream } from '../../index.ts';
 import { checkStreamName, unlessGone } from '../../internal.ts';
 import type { BodyMemory } from './body-memory.ts';
 import type { Connections } from './connections.ts';
+import type { FeedReadings } from './feed-readings.ts';
 import type { Layout } from './layout.ts';
 import type { ServerSettings } from './options.ts';
 import { HttpError } from './problem.ts';
@@ -21,6 +22,7 @@ export interface ServerContext {
   readonly connections: Connections;
   readonly bodyMemory: BodyMemory;
   readonly publisherOrder: PublisherOrder;
+  readonly feedReadings: FeedReadings;
   /** The turn of a write that must be the one to create its target. */
   readonly creations: Semaphore;
   /** Where all of them cut lines, by turns: nobody keeps anything there while it waits. */

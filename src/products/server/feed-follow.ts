@@ -55,6 +55,7 @@ async function send(
   token: string,
   consumer: string | undefined,
 ): Promise<void> {
+  const reading = exchange.context.feedReadings.of(feed, exchange.query('reading'), exchange.response);
   const gaps: Gap[] = [];
   const skipped = (from: number, to: number): void => void gaps.push({ from, to });
   // Gaps that the reader has caught up with before the answer began.
@@ -66,7 +67,8 @@ async function send(
   };
   const texts = async function* (): AsyncGenerator<string, undefined> {
     const options = { ...range, skipped, onCaughtUp, follow: true, signal: exchange.leaving };
-    for await (const group of groupsOf(feed.readBatchesFor(consumer, options))) yield eventsOf(group, gaps, token);
+    const batches = feed.readBatchesFor(consumer, options, { reading });
+    for await (const group of groupsOf(batches)) yield eventsOf(group, gaps, token);
     if (gaps.length > 0) yield gapEvents(gaps, Infinity);
   };
   await sendEvents(

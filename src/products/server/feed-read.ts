@@ -67,12 +67,14 @@ class FeedSource implements PageSource {
   }
 
   async *read(limit: number): ReturnType<PageSource['read']> {
-    const { gone: signal, response } = this.#exchange;
+    const { gone: signal, response, context } = this.#exchange;
     const gaps: Gap[] = [];
     const skipped = (from: number, to: number): void => void gaps.push({ from, to });
     // One record beyond the page is read too. The gap in front of it belongs to the next page.
     let left = pageLimitOf(this.#exchange);
-    const batches = this.#feed.readBatchesFor(undefined, { ...this.#range, limit, skipped, signal }, this.#givesUp);
+    const reading = context.feedReadings.of(this.#feed, this.#exchange.query('reading'), response);
+    const server = { givesUp: this.#givesUp, reading };
+    const batches = this.#feed.readBatchesFor(undefined, { ...this.#range, limit, skipped, signal }, server);
     for await (const group of groupsOf(batches)) {
       const passed = takeGaps(gaps, group[Math.min(left, group.length) - 1]?.position ?? 0);
       if (passed.length > 0 && this.#endsEarly && response.headersSent) return;

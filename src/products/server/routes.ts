@@ -26,6 +26,7 @@ const CONSUMER = `${STREAM}/consumers/{consumer}`;
 const FEED = '/v1/feeds/{feed}';
 const FEED_CONSUMER = `${FEED}/consumers/{consumer}`;
 const PLACE = ['from', 'to', 'since', 'until', 'key', 'where', 'consumer', 'onTrimmed', 'limit'];
+const FEED_PLACE = [...PLACE, 'reading'];
 const RANGE = [...PLACE, 'reverse', 'before', 'preview'];
 const LIST = ['prefix', 'after', 'contains', 'search', 'details', 'limit'];
 /** A client may send these with every read, and those of its publisher with every write that needs no deduplication. */
@@ -101,8 +102,8 @@ export const ROUTES: readonly Route[] = [
   guarded('getFeed', 'GET', FEED, getFeed),
   checking(guarded('putFeed', 'PUT', FEED, putFeed)),
   guarded('deleteFeed', 'DELETE', FEED, deleteFeed),
-  guarded('readFeedRecords', 'GET', `${FEED}/records`, readFeedRange, PLACE),
-  guarded('followFeed', 'GET', `${FEED}/follow`, followFeed, PLACE),
+  guarded('readFeedRecords', 'GET', `${FEED}/records`, readFeedRange, FEED_PLACE),
+  guarded('followFeed', 'GET', `${FEED}/follow`, followFeed, FEED_PLACE),
   guarded('listFeedConsumers', 'GET', `${FEED}/consumers`, listConsumers),
   guarded('patchFeedConsumers', 'PATCH', `${FEED}/consumers`, patchConsumers),
   checking(guarded('getFeedConsumer', 'GET', FEED_CONSUMER, getConsumer)),

@@ -19,6 +19,7 @@ import { BodyMemory } from './body-memory.ts';
 import { ClientGone, Connections } from './connections.ts';
 import type { ServerContext } from './context.ts';
 import { Exchange, SAFE_HEADERS } from './exchange.ts';
+import { FeedReadings } from './feed-readings.ts';
 import { Layout } from './layout.ts';
 import { listen, listeningAddress } from './listen.ts';
 import { type ServeOptions, serverSettings } from './options.ts';
@@ -108,6 +109,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     connections: new Connections(store),
     bodyMemory: new BodyMemory(settings.maxLineBytes),
     publisherOrder: new PublisherOrder(),
+    feedReadings: new FeedReadings(),
     creations: new Semaphore(1),
     lineMemory: lineMemory(1, CHUNK_BYTES),
     stopping: stopping.signal,

@@ -15,6 +15,15 @@ export interface KnownFeed {
   readonly prefix: string;
   /** Of the stream that holds the index. */
   readonly indexId: number;
+  readonly reading?: ResumableReading | undefined;
+}
+
+/** Shared by the reads of one reader, who begins at the oldest record and resumes by position. */
+export interface ResumableReading {
+  /** Where the feed ended when the reader began. */
+  readonly end: number;
+  /** The first read sets it. */
+  losses?: EarlierLosses;
 }
 
 export class EarlierLosses {
@@ -35,10 +44,29 @@ export class EarlierLosses {
     this.#trimsSeen = context.removals.trims.now();
   }
 
-  static async asOfNow(context: StreamContext, feed: KnownFeed, end: number): Promise<EarlierLosses> {
-    const losses = new EarlierLosses(context, feed, end);
+  /** As of now, unless an earlier read of the same reader has noted them. */
+  static async of(
+    context: StreamContext,
+    { prefix, indexId, reading }: KnownFeed,
+    end: number,
+  ): Promise<EarlierLosses> {
+    if (reading?.losses !== undefined) return reading.losses;
+    const losses = new EarlierLosses(context, { prefix, indexId }, reading?.end ?? end);
     for (const { objectKey } of await losses.#indexRuns(0)) losses.#indexKeys.add(objectKey);
+    if (reading !== undefined) reading.losses = losses;
     return losses;
+  }
+
+  /** The number of streams and objects that it remembers. */
+  get size(): number {
+    return this.#logStarts.size + this.#indexKeys.size;
+  }
+
+  /** As `survey`, for a reader that has had records. The log starts that it has noted before them still count. */
+  async surveyOthers(): Promise<void> {
+    const noted = this.#logStarts;
+    await this.survey();
+    if (noted !== this.#logStarts) for (const [streamId, logStart] of noted) this.#logStarts.set(streamId, logStart);
   }
 
   /** Notes the log starts of all the feed's streams where other processes can move them, which leaves no mark here. */
@@ -58,7 +86,7 @@ export class EarlierLosses {
     if (watcher === undefined ? removals.trims.isMarkedSince(streamId, this.#trimsSeen) : hasDelivered) return 0;
     // The stream is deleted, or the window has ended in front of it.
     if (storedEpoch < 0) return logStart;
-    if (this.#logStarts.size === STREAMS_MAX) return 0;
+    if (this.#logStarts.size >= STREAMS_MAX) return 0;
     this.#logStarts.set(streamId, logStart);
     return logStart;
   }

@@ -152,6 +152,7 @@ class FeedCursor {
       return (stored ?? -1) + 1;
     }
     checkOffset(from, 'position');
+    await this.#missed?.beginAtPosition(this.#feed);
     const end = from === 0 ? 0 : await index.end();
     // Asked for a position that it has yet to replay, a standby reports an outage.
     if (from <= end || (await index.pages(from, 1)).nextPosition > from) return from;

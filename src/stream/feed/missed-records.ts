@@ -62,9 +62,17 @@ export class MissedRecords {
   async beginAtOldest(feed: KnownFeed, end: number): Promise<void> {
     this.#hasNamedStart = false;
     if (end === 0) return;
-    this.#earlier = await EarlierLosses.asOfNow(this.#context, feed, end);
+    this.#earlier = await EarlierLosses.of(this.#context, feed, end);
     if (this.#reference === undefined) return;
     this.#startedAt = await markStart(this.#context.coordinator, this.#indexId, this.#reference, 0);
+  }
+
+  /** The reader begins at a position. If that resumes a reading, it has not missed what was lost before that. */
+  async beginAtPosition(feed: KnownFeed): Promise<void> {
+    if (feed.reading === undefined) return;
+    this.#hasDelivered = true;
+    this.#earlier = await EarlierLosses.of(this.#context, feed, feed.reading.end);
+    await this.#earlier.surveyOthers();
   }
 
   /** The reader has loaded a window that begins at `position`. `isLast` tells whether that has all it still wants. */

@@ -3,11 +3,14 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { RemoteStore } from '../../../src/products/cli/remote/remote-store.ts';
 import type { StreamAccess } from '../../../src/products/cli/store-access.ts';
 import { serve } from '../../../src/server.ts';
 import { served, type ServedStore } from '../../server/server-fixture.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
+import { FaultProxy } from '../../support/fault-proxy.ts';
+import { watchedStores } from '../../support/watched-stores.ts';
 import { finished, nextLines } from '../cli-process.ts';
 import { filesOf, flipByte } from '../damage.ts';
 import { proxiedStream, remoteStream, startCommand } from './remote-fixture.ts';
@@ -38,6 +41,40 @@ test('an answer that breaks off is resumed, and one that never gets anywhere is 
   await local.append('x'.repeat(4_000));
   await assert.rejects(readAll(remote), { code: 'ERR_MILLRACE_UNAVAILABLE', message: /broke off/ });
 });
+
+for (const kind of ['local', 'shared']) {
+  for (const follows of [false, true]) {
+    test(`a resumed ${follows ? 'follower' : 'read'} of a ${kind} feed misses only what went since it began`, async (t) => {
+      const { store } = await served(t);
+      const { writer, reader } = kind === 'local' ? { writer: store, reader: store } : await watchedStores(t);
+      const server = await serve(reader, { port: 0 });
+      const proxy = new FaultProxy(server.url);
+      const remote = new RemoteStore(await proxy.listen());
+      atEnd(t, () =>
+        remote[Symbol.asyncDispose]()
+          .then(() => proxy.close())
+          .then(() => server.close()),
+      );
+      await writer.feed('f', { prefix: '' });
+      await (await writer.stream('kept')).appendMany(VALUES);
+      for (const name of ['deleted', 'trimmed', 'kept', 'later']) await (await writer.stream(name)).append(name);
+      await writer.deleteStream('deleted');
+      await (await writer.stream('trimmed')).trim(1);
+      proxy.plan(({ url }) => (/records|follow/.test(url) ? { kind: 'cut', at: 8_000 } : undefined));
+      const missed = async (meanwhile?: () => Promise<unknown>): Promise<number[]> => {
+        const positions = new Set<number>();
+        const following = follows && { followUntil: t.signal, to: VALUES.length + 4 };
+        const skipped = (position: number): void => void positions.add(position);
+        const feed = await remote.feed('f');
+        for await (const _ of feed.lines({ from: 'first', json: false, skipped, ...following })) await meanwhile?.();
+        return [...positions];
+      };
+      assert.deepEqual(await missed(), []);
+      assert.ok(proxy.log.some(({ url }) => /from=\d/.test(url)));
+      assert.deepEqual(await missed(() => writer.deleteStream('later')), [VALUES.length + 3]);
+    });
+  }
+}
 
 test('a backward read resumes below its last record, and ends where a trim has moved the start', async (t) => {
   const { proxy, local, remote } = await proxiedStream(t);

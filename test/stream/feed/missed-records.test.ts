@@ -177,6 +177,24 @@ test('gaps are the lost records in a shared store', async (t) => {
   await removeAhead(t, () => join(false));
 });
 
+test('the consumers in one gap share one read, and only those before a removed record are overtaken', async (t) => {
+  const { store, feed, b } = await setUp(t, 'abbbkkka');
+  for (let position = 0; position < 8; position += 1) await feed.storeOffset(`c${position}`, position);
+  await b.trim(3);
+  await prune(store);
+  const { mock } = t.mock.method(feed, 'read');
+  const consumers = await feed.offsets();
+  assert.deepEqual(
+    consumers.map(({ lag }) => lag),
+    [2, 2, 2, 2, 2, 2, 1, 0],
+  );
+  assert.deepEqual(
+    consumers.filter(({ overtaken }) => overtaken).map(({ offset }) => offset),
+    [0, 1, 2],
+  );
+  assert.equal(mock.callCount(), 2);
+});
+
 test('a consumer is told of each gap in its range, and a new one of none', async (t) => {
   const { store, feed, b, events } = await setUp(t, 'abbabbabb');
   await feed.storeOffset('c', 0);
