@@ -276,6 +276,26 @@ suite('dashboard: consumers and times', { skip: reason }, () => {
     await expectFigures('#consumers');
   });
 
+  test('marks an overtaken consumer, whose lag of 0 is not good', async (t) => {
+    const client = await served(t);
+    const stream = await client.store.stream('s');
+    await stream.appendMany(numbered(5));
+    await Promise.all([stream.storeOffset('done', 4), stream.storeOffset('slow', 0)]);
+    await stream.trim(5);
+    const { page } = await openPage(t, `${client.server.url}/#/consumers`);
+    const expectMark = async (table: string): Promise<void> => {
+      await page.waitForSelector(`${table} tr`);
+      assert.match((await page.locator(`${table} th`).allTextContents()).join(), /^done,slowovertaken/);
+    };
+    await expectMark('#lags');
+    await page.click('#lags a');
+    await expectMark('#consumers');
+    await page.goto(`${client.server.url}/#/streams`);
+    await page.waitForSelector('.lag');
+    assert.deepEqual(await page.locator('.lag').allTextContents(), ['done 0', 'slow 0, overtaken']);
+    assert.deepEqual(await page.locator('.lag:has([data-tone="good"])').allTextContents(), ['done 0']);
+  });
+
   test('lists the consumer of a feed without a link', async (t) => {
     const client = await filled(t);
     await (await client.store.feed('all', { prefix: 'orders' })).storeOffset('totals', 0);

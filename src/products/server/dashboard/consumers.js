@@ -90,9 +90,10 @@ export function fillRetryCells(row, consumer) {
   else setText(name.firstElementChild ?? name.appendChild(element('div', { class: 'last-error' })), failure);
 }
 
-function failureOf({ lastError, nextRetryAt }) {
+function failureOf({ overtaken, lastError, nextRetryAt }) {
   const at = (milliseconds) => `${time(milliseconds).slice(0, -4)} UTC`;
   const lines = [
+    overtaken && 'overtaken: records were removed before it read them',
     lastError && `Last error at ${at(lastError.time)}, record ${count(lastError.offset)}, attempt ${lastError.attempt}`,
     lastError?.message,
     nextRetryAt && `Next retry at ${at(nextRetryAt)}`,

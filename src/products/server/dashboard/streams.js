@@ -124,10 +124,10 @@ function fillRow(row, { records, userBytes, storedBytes, consumers }, rate) {
     shown,
     ({ reference }) => reference,
     makeLag,
-    (node, { lag }) => {
-      const tone = lag === 0 ? 'good' : 'none';
+    (node, { lag, overtaken }) => {
+      const tone = lag === 0 && !overtaken ? 'good' : 'none';
       if (node.lastElementChild.dataset.tone !== tone) node.lastElementChild.dataset.tone = tone;
-      setText(node.lastElementChild, compact(lag));
+      setText(node.lastElementChild, overtaken ? `${compact(lag)}, overtaken` : compact(lag));
     },
   );
   const more = consumers.length - shown.length;
