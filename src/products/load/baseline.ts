@@ -7,7 +7,8 @@ import { LOAD_RESULT_VERSION, type LoadComparison, type LoadResult } from './res
 import type { LoadSettings } from './settings.ts';
 import { METRICS, valueOf } from './thresholds.ts';
 
-type ResultCheck = (result: LoadResult) => void;
+/** Returns why the result cannot be measured by the baseline, if so. */
+type ResultCheck = (result: LoadResult) => string | undefined;
 
 /** Settings that differ between runs of the same test. */
 const INCIDENTAL: ReadonlySet<string> = new Set(['dir', 'url', 'prefix']);
@@ -48,7 +49,7 @@ function isResult(result: LoadResult): boolean {
 
 /**
  * A limit that is a multiple of the baseline means something only if that run was sound, and had the same load. Returns
- * the same check for the result, because only that knows the size of the user's own records.
+ * a further check for the result, because only that knows the size of the user's own records.
  */
 export function checkComparable(baseline: LoadResult, settings: LoadSettings, isSearch: boolean): ResultCheck {
   const refuse = (needed: string, found: string): Error =>
@@ -67,8 +68,8 @@ export function checkComparable(baseline: LoadResult, settings: LoadSettings, is
   return ({ sent, settings: { recordBytes: now } }) => {
     // The mean varies between runs of the same load, so only a large change shows other records.
     const before = baseline.settings.recordBytes;
-    if (sent === 0 || Math.max(before, now) <= 2 * Math.min(before, now)) return;
-    throw refuse('of the same load', `the mean size of a record was ${before} bytes and is ${now}`);
+    if (sent === 0 || Math.max(before, now) <= 2 * Math.min(before, now)) return undefined;
+    return `the mean size of a record was ${before} bytes and is ${now}`;
   };
 }
 

@@ -82,6 +82,16 @@ test('a test that is slower than its baseline allows exits with 4', async (t) =>
   assert.equal((await load({ ...other, thresholds: ['errors==0', 'p99<60s'] })).outcome, 'passed');
 });
 
+test('a baseline of other records misses its thresholds, and the result and the report are kept', async (t) => {
+  const { target, pathOf } = await served(t);
+  const baseline = await load({ ...SHORT, target, token, record: () => 'x'.repeat(10) });
+  const thresholds = ['rate>0', 'p99<1000000x'];
+  const larger = { record: () => 'x'.repeat(100), baseline, thresholds, report: pathOf('page') };
+  const result = await load({ ...SHORT, target, token, ...larger });
+  assert.deepEqual([result.outcome, ...result.thresholds.map(({ met }) => met)], ['missed', true, false]);
+  assert.match(readFileSync(pathOf('page'), 'utf8'), /recordBytes was 10 and is 100/);
+});
+
 test('a missed threshold exits with 4, and every output names it, the baseline and no secret', async (t) => {
   const { store, target, pathOf } = await served(t);
   await store.feed('all', { prefix: '' });

@@ -99,8 +99,8 @@ test('a baseline must have the same load, but may have other settings of the sto
 
   const ofFile = (recordBytes: number) => ({ ...baseline, settings: settingsWith({ records: 'file', recordBytes }) });
   const checkResult = checkComparable(ofFile(100), ofFile(1_024).settings, false);
-  assert.doesNotThrow(() => checkResult(ofFile(110)));
-  assert.throws(() => checkResult(ofFile(20)), /was 100 bytes and is 20/);
+  assert.equal(checkResult(ofFile(110)), undefined);
+  assert.match(checkResult(ofFile(20)) ?? '', /was 100 bytes and is 20/);
 });
 
 test('a malformed threshold is named', () => {
