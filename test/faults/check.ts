@@ -215,7 +215,7 @@ function shown(record: ModelRecord | undefined): string {
   return record === undefined ? 'nothing' : `${record.key ?? ''}=${record.value?.slice(0, 20) ?? 'null'}`;
 }
 
-function checkConsumers({ firstOffset, offsets }: SeenStream, history: StreamHistory, moment: number): void {
+function checkConsumers({ offsets }: SeenStream, history: StreamHistory, moment: number): void {
   const { name } = history;
   const cuts = history.changes.flatMap(({ content, startedAt }) =>
     content.type === 'truncate' && startedAt < moment ? [content.nextOffset - 1] : [],
@@ -224,8 +224,8 @@ function checkConsumers({ firstOffset, offsets }: SeenStream, history: StreamHis
     const { values, sure } = StreamHistory.possible(history.offsets.get(reference) ?? [], moment);
     const offset = offsets.get(reference);
     if (offset === undefined) {
-      const evicted = values.some((value) => value + 1 < firstOffset) || cuts.length > 0;
-      assert.ok(!sure || evicted, `${name}: ${reference} is gone, ${values.join(' or ')} was stored`);
+      // A truncation of all records leaves no offset to store.
+      assert.ok(!sure || cuts.includes(-1), `${name}: ${reference} is gone, ${values.join(' or ')} was stored`);
       continue;
     }
     const known = values.includes(offset) || cuts.includes(offset);

@@ -195,12 +195,8 @@ export class Expectation {
     assert.ok((last ?? -1) >= acknowledged, `${name}: id ${acknowledged} was acknowledged, the last is ${last}`);
     for (const [reference, offsets] of expected.stored) {
       const found = await stream.queryOffset(reference);
-      // What recovery left in the ring is flushed meanwhile, and retention goes on.
-      if (this.#retained) expected.trimming = Math.max(expected.trimming, (await stream.info()).firstOffset);
-      // A consumer below the start of the stream is dropped; one that nobody acknowledged may never have been stored.
-      const mayBeGone =
-        !expected.acknowledged.has(reference) || offsets.some((offset) => offset + 1 < expected.trimming);
-      const isExpected = found === undefined ? mayBeGone : offsets.includes(found);
+      // An offset that nobody acknowledged may never have been stored.
+      const isExpected = found === undefined ? !expected.acknowledged.has(reference) : offsets.includes(found);
       assert.ok(isExpected, `${name}: ${reference} is at ${found}, where ${offsets.join(' or ')} was stored`);
       if (found === undefined) {
         expected.stored.delete(reference);
