@@ -32,7 +32,8 @@ export function exportCommand(): Command {
     .description(
       'Writes one row per record: its stream, offset, time, key, value and headers. JSON values stay JSON, so ' +
         'that tools such as DuckDB can query their fields; text and binary values have columns of their own. ' +
-        'If records are removed before the export reaches them, it writes the rest and exits with 1.',
+        'It takes each stream as it is when its turn comes. If records are then removed before the export reaches ' +
+        'them, it writes the rest and exits with 1.',
     )
     .argument('[stream]', 'name of the stream; omit it with --prefix', parseStreamName)
     .option('--prefix <text>', 'every stream whose name starts with this text, sorted by name')

@@ -36,3 +36,26 @@ for (const [words, removal, code, message] of [
     if (command === 'export') assert.match(rows.at(-1)!, removal === 'deletion' ? /"last"/ : /"offset":799,/);
   });
 }
+
+test('export --prefix takes each stream as it is when its turn comes', async (t) => {
+  const { store, server } = await served(t, {}, { wal: {} });
+  const [earlier, later] = [await store.stream('a'), await store.stream('b')];
+  await earlier.appendMany(Array<Buffer>(RECORDS).fill(Buffer.alloc(50_000, 'x')));
+  await later.appendMany(['0', '1', '2']);
+  const child = spawn(process.execPath, [MAIN, 'export', server.url, '--prefix', '', '--from', '1']);
+  t.after(() => child.kill('SIGKILL'));
+  const closed = once(child, 'close');
+  await once(child.stdout, 'readable');
+  await later.trim(2);
+  await later.append('3');
+  const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr)]);
+  assert.deepEqual(await closed, [0, null], stderr);
+  const rows = stdout
+    .trimEnd()
+    .split('\n')
+    .slice(RECORDS - 1);
+  assert.deepEqual(
+    rows.map((row) => (JSON.parse(row) as { offset: number }).offset),
+    [2, 3],
+  );
+});

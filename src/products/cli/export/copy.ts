@@ -77,7 +77,7 @@ async function* sources(
     for (const info of page) {
       const stream = await store.findStream(info.name);
       if (stream === undefined) holes.push(deletedMeanwhile(info.name));
-      else yield [info.name, stream, within(range, info)];
+      else yield [info.name, stream, range];
     }
   }
 }
@@ -115,8 +115,10 @@ function trimmedMeanwhile(stream: string, from: number, to: number): MillraceErr
   return new MillraceError('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', message, { details: { stream, from, to } });
 }
 
-async function* pastTrims([name, access, range]: Source, isPrefix: boolean, holes: MillraceError[]): Pages {
-  const end = Math.min((await access.info()).durableOffset, range.to ?? Infinity);
+async function* pastTrims([name, access, selected]: Source, isPrefix: boolean, holes: MillraceError[]): Pages {
+  const info = await access.info();
+  const range = isPrefix ? within(selected, info) : selected;
+  const end = Math.min(info.durableOffset, range.to ?? Infinity);
   for (let resumed: number | undefined; resumed === undefined || resumed < end;) {
     try {
       yield* access.pages(resumed === undefined ? range : { ...range, from: resumed, to: end });
