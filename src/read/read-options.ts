@@ -1,11 +1,11 @@
 /** How a stream is read. */
 import { checkFunction, checkSignal, flag, invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
-import { checkOptionNames } from '../errors/option-names.ts';
+import { checkOptionNames, copyOptions } from '../errors/option-names.ts';
 import { nearestName } from '../errors/spelling.ts';
 import { boundOf } from '../units/place.ts';
 import { checkTimeUnit } from '../units/seconds.ts';
-import { type BoundInput, toTimestamp } from '../units/values.ts';
+import { type BoundInput, isTextual, toTimestamp } from '../units/values.ts';
 import { checkFilter, FILTER_OPTIONS, type FilterOptions } from './read-filter.ts';
 
 /** Where reading starts. */
@@ -137,6 +137,19 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   if (typeof from === 'object') checkFromNames(from);
 }
 
+/** A bound such as `'10s'` counts back from the call. It must not move while a follower waits for an outage to end. */
+export function withFixedTimes(options: BatchReadOptions): BatchReadOptions {
+  const { from, since, until } = options;
+  const start = typeof from === 'object' && 'timestamp' in from ? from.timestamp : undefined;
+  if (!isTextual(start) && !isTextual(since) && !isTextual(until)) return options;
+  return {
+    ...copyOptions(options, BATCH_NAMES),
+    ...(start !== undefined && { from: { timestamp: boundOf(start) } }),
+    ...(since !== undefined && { since: boundOf(since) }),
+    ...(until !== undefined && { until: boundOf(until) }),
+  };
+}
+
 /** Whether a forward reading goes on behind removed records. */
 export function skipsTrimmed({ onTrimmed, skipped }: Pick<ReadOptions, 'onTrimmed' | 'skipped'>): boolean {
   return onTrimmed === undefined ? skipped !== undefined : onTrimmed === 'skip';
@@ -183,6 +196,6 @@ function isPlace(from: unknown): boolean {
   if (typeof from !== 'object' || from === null) return false;
   if (!('timestamp' in from)) return 'reference' in from;
   checkTimeUnit('from.timestamp', from.timestamp);
-  boundOf(from.timestamp as BoundInput);
+  boundOf(from.timestamp as BoundInput, 'from.timestamp');
   return true;
 }

@@ -1,10 +1,12 @@
 /** Where a read begins and ends, as options and queries give it. Errors are as in `quantities.ts`. */
 import { systemClock } from '../base/clock.ts';
-import { invalid } from '../errors/argument-checks.ts';
+import { invalid, shown } from '../errors/argument-checks.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import { notADate, reasonOf } from './calendar-day.ts';
 import { readDate } from './dates.ts';
 import { readDuration } from './quantities.ts';
 import { exactTime } from './seconds.ts';
-import { type BoundInput, readOption, type TimeInput, timestampOf } from './values.ts';
+import { type BoundInput, isTextual, type TimeInput, timestampOf } from './values.ts';
 
 export interface Place {
   readonly from: 'first' | 'last' | 'next' | number | { readonly timestamp: TimeInput };
@@ -24,6 +26,9 @@ export interface Time {
 const TIME_HELP = 'use milliseconds since the epoch, or a time such as 2026-01-31T12:00:00Z';
 const END_HELP = 'use an offset such as 42; to end at a time, use until (--until on the command line)';
 const HELP = 'use first, last, next, an offset such as 42, or @ and a time such as @2026-01-31T12:00:00Z';
+const BOUND_FORMS =
+  'a number of milliseconds since the epoch, a Date, a Temporal.Instant, a date such as "2026-01-31T12:00:00Z", ' +
+  'or a duration such as "1h" for the time so long ago';
 const WHOLE = /^\d+$/;
 /** Fewer milliseconds are of 1973 or earlier: somebody has a number of seconds in hand, or a year. */
 const SECONDS_BELOW = 1e11;
@@ -72,8 +77,19 @@ export function readBound(text: string, mended: string = text): Time {
 
 /** A bound as the library takes it, in milliseconds since the epoch. `name` is the option's, and its error names it. */
 export function boundOf(bound: BoundInput, name: string = 'timestamp'): number {
-  if (typeof bound !== 'string') return timestampOf(bound, name);
-  return readOption(name, bound, (text) => readBound(text).timestamp);
+  if (!isTextual(bound)) return timestampOf(bound, name, BOUND_FORMS);
+  const text = String(bound);
+  try {
+    // Digits alone usually come from a variable whose unit nobody has checked.
+    if (!/[a-z]|\d-\d/i.test(text)) throw notADate();
+    return readBound(text).timestamp;
+  } catch (error) {
+    if (!isMillraceError(error)) throw error;
+    // The advice on dates is written for commands, so the library's forms take its place.
+    const reason = reasonOf(error);
+    const advice = reason === error.message ? [reason] : [reason ?? [], `pass ${BOUND_FORMS}`].flat();
+    throw invalid(`option ${name} cannot be ${shown(text)}: ${advice.join(': ')}`);
+  }
 }
 
 /** Whether the bounds are in the wrong order on every day. A relative bound passes a fixed one as time goes on. */

@@ -6,7 +6,7 @@ import { invalid } from '../errors/argument-checks.ts';
 import { DURATION_UNITS } from './quantities.ts';
 import type { TimeInput } from './values.ts';
 
-const { s: SECOND, m: MINUTE, d: DAY } = DURATION_UNITS;
+const { s: SECOND, h: HOUR, d: DAY } = DURATION_UNITS;
 
 /** As seconds, these are the years 2001 to 2286. As milliseconds, they lie between January and April of 1970. */
 function isTimeInSeconds(time: unknown): time is number {
@@ -28,11 +28,12 @@ export function exactTime(milliseconds: number): TimeInput {
 }
 
 /**
- * Throws `ERR_MILLRACE_INVALID_ARGUMENT` for a number that is whole days in seconds. One that is also whole minutes in
- * milliseconds is taken, because a setting such as `'72m'` is returned as such a number.
+ * Throws `ERR_MILLRACE_INVALID_ARGUMENT` for a number that is whole days in seconds, but not whole hours in
+ * milliseconds. The `stored` value is taken, because it changes nothing, and a program may send back what it was given.
  */
-export function checkLimitUnit(name: string, limit: unknown): void {
-  if (typeof limit !== 'number' || limit < 0 || limit % (DAY / SECOND) !== 0 || limit % MINUTE === 0) return;
+export function checkLimitUnit(name: string, limit: unknown, stored?: number): void {
+  if (limit === stored) return;
+  if (typeof limit !== 'number' || limit < 0 || limit % (DAY / SECOND) !== 0 || limit % HOUR === 0) return;
   throw invalid(
     `option ${name} cannot be ${limit}, which looks like seconds: ` +
       `write the unit, as in "${(limit * SECOND) / DAY}d" or "${limit}ms"`,

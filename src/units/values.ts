@@ -18,8 +18,8 @@ export type TimeInput =
       readonly epochMilliseconds: number;
     };
 
-/** A time, a date as text such as `'2026-01-31T12:00:00Z'`, or text such as `'1h'` for the time so long ago. */
-export type BoundInput = TimeInput | string;
+/** A time, text such as `'2026-01-31T12:00:00Z'`, or `'1h'` or a `Temporal.Duration` for the time so long ago. */
+export type BoundInput = TimeInput | DurationInput;
 
 /** Milliseconds, text with a unit such as `'7d'`, or a `Temporal.Duration` without months and years. */
 export type DurationInput =
@@ -36,6 +36,8 @@ export type SizeInput = number | string;
 /** A path, or a `file:` URL. */
 export type PathInput = string | URL;
 
+const TIME_FORMS = 'a number of milliseconds, a Date or a Temporal.Instant';
+
 /** What a function of this file makes of `Given`, of which it converts `Input` to `Output`. */
 type Converted<Given, Input, Output> = Output | Exclude<Given, Input>;
 
@@ -47,22 +49,27 @@ export function toTimestamp<T>(value: T): Converted<T, TimeInput, number> {
 }
 
 /** As `toTimestamp`, but throws `ERR_MILLRACE_INVALID_ARGUMENT` for what is no time. */
-export function timestampOf(timestamp: unknown, name: string = 'timestamp'): number {
+export function timestampOf(timestamp: unknown, name: string = 'timestamp', forms: string = TIME_FORMS): number {
   const milliseconds = toTimestamp(timestamp);
   if (typeof milliseconds === 'number' && Number.isFinite(milliseconds)) return milliseconds;
   const given = isDate(timestamp) ? 'an invalid date' : shown(timestamp);
-  throw invalid(`${name} must be a number of milliseconds, a Date or a Temporal.Instant, not ${given}`);
+  throw invalid(`${name} must be ${forms}, not ${given}`);
+}
+
+/** Whether it is text, or a `Temporal.Duration`, which is read as its text. */
+export function isTextual(value: unknown): value is Exclude<DurationInput, number> {
+  if (typeof value !== 'object') return typeof value === 'string';
+  return Object.prototype.toString.call(value) === '[object Temporal.Duration]';
 }
 
 /** In whole milliseconds. `name` is the option's. */
 export function toMilliseconds<T>(name: string, value: T): Converted<T, DurationInput, number> {
-  const isText = typeof value === 'string' || Object.prototype.toString.call(value) === '[object Temporal.Duration]';
-  return isText ? readOption(name, String(value), (text) => readDuration(text, 0)) : (value as number);
+  return isTextual(value) ? read(name, String(value), (text) => readDuration(text, 0)) : (value as number);
 }
 
 /** In bytes. `name` is the option's. */
 export function toBytes<T>(name: string, value: T): Converted<T, SizeInput, number> {
-  return typeof value === 'string' ? readOption(name, value, readSize) : (value as number);
+  return typeof value === 'string' ? read(name, value, readSize) : (value as number);
 }
 
 /** Takes the text of a file URL too, as `import.meta.resolve` returns it. */
@@ -77,9 +84,9 @@ export function toPath<T>(name: string, value: T): Converted<T, PathInput, strin
 }
 
 /** Digits alone are refused, because they usually come from a variable whose unit nobody has checked. */
-export function readOption(name: string, text: string, parse: (text: string) => number): number {
+function read(name: string, text: string, parse: (text: string) => number): number {
   try {
-    if (!/[a-z]|\d-\d/i.test(text)) throw invalid('pass a number, or write the unit');
+    if (!/[a-z]/i.test(text)) throw invalid('pass a number, or write the unit');
     return parse(text);
   } catch (error) {
     throw invalid(`option ${name} cannot be ${shown(text)}: ${messageOf(error)}`);

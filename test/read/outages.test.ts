@@ -63,6 +63,22 @@ for (const from of ['next', 'last'] as const) {
   });
 }
 
+test('a bound that is a duration counts back from the call, however long an outage lasts', async (t) => {
+  const world = await watchedStores(t);
+  const [written, read] = [await world.writer.stream('s'), await world.reader.stream('s')];
+  world.disturb = failing('ERR_MILLRACE_UNAVAILABLE');
+  const bounds = [{ from: { timestamp: '10ms' } }, { since: '10ms' }];
+  const followers = bounds.map((options) => new Followed(read, options));
+  await written.append('in the outage');
+  const appendedAt = Date.now();
+  await failedAttempts(world.reader, 2, followers);
+  await until('the record to be older than the duration', async () => Date.now() > appendedAt + 10);
+  world.disturb = () => undefined;
+  await written.append('later', { timestamp: Date.now() + 60_000 });
+  await Promise.all(followers.map((follower) => follower.receives('later')));
+  for (const { values } of followers) assert.deepEqual(values, ['in the outage', 'later']);
+});
+
 test('a record from the future does not move the start of a follower that an outage has delayed', async (t) => {
   const world = await watchedStores(t);
   const [written, read] = [await world.writer.stream('s'), await world.reader.stream('s')];

@@ -74,7 +74,7 @@ suite('settings in a body', () => {
   test('must have a unit where a number is whole days in seconds', async (t) => {
     const client = await served(t);
     const put = (retention: object) => client.ask('PUT', '/v1/streams/s', { json: { retention } });
-    const ages = [86_400, 604_800, 2_592_000, 31_536_000, '604800000'].map((maxAge) => ({ maxAge }));
+    const ages = [86_400, 604_800, 2_592_000, 8_640_000, 31_536_000, '604800000'].map((maxAge) => ({ maxAge }));
     for (const retention of [...ages, { maxBytes: '10' }, { maxBytes: '1G' }]) {
       const { status, text } = await put(retention);
       assert.deepEqual([status, /retention.max\w+ cannot be .*unit/.test(text)], [400, true], text);
@@ -101,7 +101,7 @@ suite('settings in a body', () => {
     const ifNew = {
       retention: { maxAge: 1_500, maxBytes: 10 },
       keyCompaction: { maxLag: 7 },
-      deletionDeadline: 4_320_000,
+      deletionDeadline: 7_200_000,
     };
     const stream = await client.store.stream('s', { ifNew });
     const { config } = (await client.get('/v1/streams/s')).json<{ config: object }>();
@@ -110,6 +110,18 @@ suite('settings in a body', () => {
     assert.deepEqual((await client.ask('PATCH', '/v1/streams/s', { json: config })).json(), { name: 's', config });
     const json = { ...config, retention: { maxAge: 604_800 } };
     assert.equal((await client.ask('PATCH', '/v1/streams/s', { json })).status, 400);
+  });
+
+  test('are taken as the stream has them, even where they look like seconds', async (t) => {
+    const client = await served(t);
+    const ifNew = { retention: { maxAge: '86400ms' }, keyCompaction: { maxLag: '86400ms' }, deletionDeadline: '72m' };
+    await client.store.stream('s', { ifNew });
+    const { config } = (await client.get('/v1/streams/s')).json<{ config: object }>();
+    for (const method of ['PUT', 'PATCH']) {
+      assert.deepEqual((await client.ask(method, '/v1/streams/s', { json: config })).json(), { name: 's', config });
+      const json = { ...config, deletionDeadline: 8_640_000 };
+      assert.equal((await client.ask(method, '/v1/streams/s', { json })).status, 400);
+    }
   });
 
   test('may be a merge patch, which merges the metadata too', async (t) => {

@@ -33,7 +33,9 @@ test('a bound in seconds is refused, and a Date, text and other numbers are take
     for (const since of [6, 1e9 - 1, new Date(JANUARY_1970), '1970-01-20'])
       assert.deepEqual(await read({ since }), [1, 2, 3, 4]);
     for (const since of [1e10, '2020-01-01T12:00:00Z']) assert.deepEqual(await read({ since }), [2, 3, 4]);
-    assert.deepEqual(await read({ since: '1h' }), [4]);
+    for (const since of ['1h', Temporal.Duration.from({ hours: 1 })]) assert.deepEqual(await read({ since }), [4]);
+    for (const since of ['1767225600000', 'yesterday', '2026-02-30', {} as never])
+      await assert.rejects(read({ since }), { message: /^(?!.*(@|unit)).* a number of milliseconds.*"2026-.*"1h"/ });
   }
   for (const read of readers.slice(0, -1)) {
     await assert.rejects(read({ until: JANUARY_1970 }), IN_SECONDS);
@@ -51,14 +53,15 @@ test('a limit in seconds is refused, whether or not the stream exists', async (t
     { deletionDeadline: time },
     { keyCompaction: { tombstoneRetention: time } },
   ];
-  for (const ifNew of [86_400, 604_800, 2_592_000, 31_536_000].flatMap(limits)) {
+  for (const ifNew of [86_400, 604_800, 2_592_000, 100 * 86_400, 31_536_000].flatMap(limits)) {
     await assert.rejects(stream.configure(ifNew), IN_SECONDS);
     for (const name of ['old', 'new']) await assert.rejects(store.stream(name, { ifNew }), IN_SECONDS);
   }
   assert.equal(await store.findStream('new'), undefined);
-  for (const options of [1_500, 90_000, '72m', 7 * 24 * HOUR].flatMap(limits)) {
+  for (const options of [1_500, 90_000, '72m', '86400ms', 7 * 24 * HOUR].flatMap(limits)) {
     await stream.configure(options);
     await stream.configure(stream.config);
+    await stream.configure({ retention: { ...stream.config.retention, maxBytes: '1GiB' } });
   }
   const folder = new StoreFolder(t);
   await assert.rejects(folder.open({ replica: { target: `${folder.dir}-replica`, retain: 604_800 } }), IN_SECONDS);

@@ -82,7 +82,8 @@ export async function getStream(exchange: Exchange): Promise<void> {
 export async function putStream(exchange: Exchange): Promise<void> {
   const { store } = exchange.context;
   const body = await objectOf(exchange);
-  const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(body);
+  const existing = Object.keys(body).length === 0 ? undefined : await store.findStream(exchange.parameter('stream'));
+  const { retention, keyCompaction, deletionDeadline, cleanup, ...others } = settingsOf(body, existing?.config);
   const ifNew = { retention, keyCompaction, deletionDeadline, cleanup } as StreamOptions;
   if (Object.keys(body).length > 0 && store.stats().appends === undefined) {
     throw new MillraceError(
