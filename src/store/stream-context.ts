@@ -30,7 +30,7 @@ export function streamContext(
   removals: Removals,
   exitFlush: ExitFlush,
   consumers: ConsumerTies,
-  guards: StoreGuards & Pick<StreamContext, 'findStream'>,
+  guards: StoreGuards & Pick<StreamContext, 'findStream' | 'changeStream'>,
 ): StreamContext {
   const { coordinator, segments, writing, followers, compression } = parts;
   const tail = tailOf(parts, removals, () => guards.writing().trimming);
@@ -51,6 +51,7 @@ export function streamContext(
     trackers: writing?.writer.trackers,
     compactedRecords: () => writing?.compaction.recordsDropped ?? 0,
     findStream: (name) => guards.findStream(name),
+    changeStream: (stream, edit) => guards.changeStream(stream, edit),
     objectSize: (key) => parts.objects.size(key),
     loopShare: new LoopShare(),
     tail,

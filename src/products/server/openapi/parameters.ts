@@ -241,6 +241,15 @@ export const FEED_RANGE: Schemas = {
       '`Millrace-Skipped` covers the first 8 MiB of a page, and a trailer of that name adds later gaps. With an ' +
       'explicit `skip`, a longer page ends before any later gap.',
   },
+  reading: {
+    ...string(
+      "For a client that begins at `first` and resumes by position: the feed's `nextPosition` at that time, a dot " +
+        'and a random id, the same in every request. Records that were removed before the first request then do not ' +
+        'count as skipped. The server remembers about 1,000 readings in memory. For one that it does not know, ' +
+        'removals below that `nextPosition` count from this request on.',
+    ),
+    pattern: String.raw`^\d{1,15}\.[\w-]{1,64}$`,
+  },
   limit: LIMIT,
 };
 

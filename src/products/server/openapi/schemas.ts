@@ -163,8 +163,8 @@ function settingSchemas(): Schemas {
         },
       },
       'Omitted options keep their current value, or take their default in a new stream. Numbers are bytes or ' +
-        'milliseconds. A duration that is whole days as seconds and not whole minutes as milliseconds, such as ' +
-        '604800, is a 400: write `7d` or `604800ms`.',
+        'milliseconds. A duration that is whole days as seconds and not whole hours as milliseconds, such as ' +
+        '604800, is a 400 unless the stream already has that value: write `7d` or `604800ms`.',
     ),
     StreamConfig: object({
       compression: COMPRESSION,
