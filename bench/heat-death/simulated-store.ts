@@ -74,8 +74,8 @@ export class SimulatedStore {
   readonly #flush: FlushScheduler;
   readonly #janitor: Janitor;
   readonly #agent: CompactionAgent;
-  /** When the open filling began; `undefined` while it is empty. */
-  #fillingSince: number | undefined;
+  /** When the open slot generation began; `undefined` while it is empty. */
+  #slotGenerationSince: number | undefined;
 
   static async open(settings: StoreSettings): Promise<SimulatedStore> {
     const clock = new ManualClock(START);
@@ -107,7 +107,7 @@ export class SimulatedStore {
       },
       closed: () => undefined,
       sealed: (slot) => {
-        this.#fillingSince = undefined;
+        this.#slotGenerationSince = undefined;
         const snapshots = settings.snapshots ? this.#takeSnapshot() : new Map();
         this.#flush.add({ lane: LANE, ring, geometry: GEOMETRY }, [slot], Promise.resolve(), snapshots);
       },
@@ -134,13 +134,13 @@ export class SimulatedStore {
   append(value: Uint8Array, room: number): void {
     if (!this.#appender.append(this.stream, null, value, room, this.clock.now())) throw new Error('the ring is full');
     this.#producer.closeBlock();
-    this.#fillingSince ??= this.clock.monotonic();
+    this.#slotGenerationSince ??= this.clock.monotonic();
   }
 
   /** Lets time pass, and does what comes due in it: deltas, and a flush. */
   async advance(milliseconds: number): Promise<void> {
     this.#timers.advance(milliseconds);
-    if (this.clock.monotonic() - (this.#fillingSince ?? Infinity) >= this.#settings.flushInterval) {
+    if (this.clock.monotonic() - (this.#slotGenerationSince ?? Infinity) >= this.#settings.flushInterval) {
       this.#producer.sealSlot();
     }
     await this.#flush.drain();
@@ -196,7 +196,7 @@ export class SimulatedStore {
       source.placed();
     }
     this.#producer.closeBlock();
-    this.#fillingSince ??= this.clock.monotonic();
+    this.#slotGenerationSince ??= this.clock.monotonic();
   }
 
   #makeFlush(): FlushScheduler {

@@ -121,7 +121,7 @@ function addToMemtable(): () => void {
       memtable.add(frame % STREAMS, offset, positions.of(slotSequence, 4_096 + frame * 64));
       offset += 1;
     }
-    positions.endFilling(4_096 + FRAMES * 64);
+    positions.endSlotGeneration(4_096 + FRAMES * 64);
     memtable.dropThrough(slotSequence);
     slotSequence += 1;
   };

@@ -1,7 +1,7 @@
 /**
  * Durable when committed: without a WAL an append is acknowledged when its object is in the store and the coordinator
- * has assigned its offset. Entries wait by filling; records carry local offsets until the commit says where their run
- * went.
+ * has assigned its offset. Entries wait by slot generation; records carry local offsets until the commit says where
+ * their run went.
  */
 import { assert, AssertionError } from '../base/assert.ts';
 import { capture, captured } from '../base/promise-ends.ts';
@@ -37,7 +37,7 @@ export type RunOutcomes = ReadonlyMap<number, readonly RunOutcome[]>;
 export class CommitDurability implements Durability {
   readonly #observer: DurabilityObserver;
   readonly #waits = new DurableWaits();
-  /** Of the filling that is open. */
+  /** Of the slot generation that is open. */
   #open: Entry[] = [];
   readonly #sealed = new Map<number, { readonly entries: readonly Entry[]; readonly logEnd: number }>();
   #lastSealed = -1;
@@ -56,8 +56,8 @@ export class CommitDurability implements Durability {
 
   /** Whether records wait that are not part of a batch. */
   get hasAppends(): boolean {
-    const fillings = [...this.#sealed.values(), { entries: this.#open }];
-    return fillings.some(({ entries }) => entries.some(({ streamId }) => streamId !== 0));
+    const slotGenerations = [...this.#sealed.values(), { entries: this.#open }];
+    return slotGenerations.some(({ entries }) => entries.some(({ streamId }) => streamId !== 0));
   }
 
   add(streamId: number, offset: number, splits?: GroupSplit[]): Promise<number> {
@@ -78,24 +78,24 @@ export class CommitDurability implements Durability {
   }
 
   closed(): void {
-    // A closed block is still in memory only: nothing becomes durable before its filling is committed.
+    // A closed block is still in memory only: nothing becomes durable before its slot generation is committed.
   }
 
-  /** The open filling ended at `logEnd`: its entries wait for its commit. */
+  /** The open slot generation ended at `logEnd`: its entries wait for its commit. */
   sealed(slotSequence: number, logEnd: number): void {
-    assert(slotSequence > this.#lastSealed, 'fillings are sealed in log order');
+    assert(slotSequence > this.#lastSealed, 'slot generations are sealed in log order');
     this.#lastSealed = slotSequence;
     this.#sealed.set(slotSequence, { entries: this.#open, logEnd });
     this.#open = [];
   }
 
-  /** A filling is committed, or holds nothing to commit. */
+  /** A slot generation is committed, or holds nothing to commit. */
   committed(slot: SealedSlot, outcomes: RunOutcomes): void {
     // A commit that was under way at the failure may still succeed. Its appends were rejected then.
     if (this.#failure !== undefined) return;
     const sealed = this.#sealed.get(slot.slotSequence);
-    assert(sealed !== undefined, 'a filling is sealed before it is committed');
-    assert(this.#sealed.keys().next().value === slot.slotSequence, 'fillings are committed in log order');
+    assert(sealed !== undefined, 'a slot generation is sealed before it is committed');
+    assert(this.#sealed.keys().next().value === slot.slotSequence, 'slot generations are committed in log order');
     this.#sealed.delete(slot.slotSequence);
     const { entries, logEnd } = sealed;
     this.#durableEnd = logEnd;
@@ -119,7 +119,8 @@ export class CommitDurability implements Durability {
         continue;
       }
       if ('refused' in outcome) return outcome;
-      // In one filling, only the front of an append can be duplicates. If all of it is, this split lies beyond its end.
+      // In one slot generation, only the front of an append can be duplicates. If all of it is, this split lies beyond
+      // its end.
       const rest = isDuplicate(outcome.shift) ? runs[at + 1] : undefined;
       // A conflict takes all of a publisher's records in a run, so one that follows duplicates is another append's.
       if (rest !== undefined && 'refused' in rest && rest.refused.code !== 'ERR_MILLRACE_CONFLICT') return rest;

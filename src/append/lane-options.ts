@@ -2,7 +2,7 @@
 import type { FlushReason } from '../base/channels.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Timers } from '../base/timers.ts';
-import type { HeldFillings } from '../flush/held-fillings.ts';
+import type { HeldSlotGenerations } from '../flush/held-slot-generations.ts';
 import type { Followed, Memtable } from '../memtable/memtable.ts';
 import type { Doorbell } from '../ring/doorbell.ts';
 import type { RingGeometry } from '../ring/geometry.ts';
@@ -24,12 +24,12 @@ export interface LaneOptions {
   /** What a slot holds unless a batch makes it grow. Default all of it. */
   readonly usualSlotBytes?: number;
   readonly identity: LaneIdentity;
-  /** `undefined` without a WAL: nothing is written before the filling ends, which closes its last block. */
+  /** `undefined` without a WAL: nothing is written before the slot generation ends, which closes its last block. */
   readonly role: LaneRole | undefined;
   readonly start: LaneStart;
-  /** Fillings up to this one are free. */
+  /** Slot generations up to this one are free. */
   readonly released: number;
-  /** The fillings before `start` that await their flush. Default none. */
+  /** The slot generations before `start` that await their flush. Default none. */
   readonly recovered?: readonly SealedSlot[];
   readonly doorbell: Pick<Doorbell, 'ring'>;
   readonly clock: Clock;
@@ -38,8 +38,8 @@ export interface LaneOptions {
   /** Bytes of appends that may wait for a full ring. */
   readonly maxQueuedBytes: number;
   readonly policy: SealPolicy;
-  /** The sealed filling that its owner keeps back to flush it with the next. Default none. */
-  readonly held?: Pick<HeldFillings, 'isEmpty' | 'streams'>;
+  /** The sealed slot generation that its owner keeps back to flush it with the next. Default none. */
+  readonly held?: Pick<HeldSlotGenerations, 'isEmpty' | 'streams'>;
   /** How the WAL worker's word is waited for. Default: in shared memory. */
   readonly waitDurable?: WaitDurable | undefined;
   /** Streams that readers follow. Default none. */
@@ -52,11 +52,11 @@ export interface LaneOptions {
 
 /** What a lane tells its owner. */
 export interface LaneObserver {
-  /** A filling ended; it is to be flushed. */
+  /** A slot generation ended; it is to be flushed. */
   sealed(slot: SealedSlot, reason: FlushReason): void;
-  /** The held filling is to be flushed, although no other has followed it. */
+  /** The held slot generation is to be flushed, although no other has followed it. */
   heldDue?(): void;
-  /** The filling's streams have lengthened its wait. */
+  /** The slot generation's streams have lengthened its wait. */
   extended?(): void;
   /** More of the log is durable: followers may go on. */
   durable(): void;

@@ -1,4 +1,4 @@
-/** What has to last, or to wait, until the fillings that a ring holds now are in segments. */
+/** What has to last, or to wait, until the slot generations that a ring holds now are in segments. */
 import type { RingProducer } from '../ring/producer.ts';
 
 interface Holds {
@@ -10,16 +10,16 @@ type Ring = Pick<RingProducer, 'slotSequence' | 'slotsInUse' | 'slotUsedBytes'>;
 
 export class UnflushedHolds {
   readonly #ring: Ring;
-  /** By the filling whose release ends them. */
-  readonly #fillings = new Map<number, Holds>();
+  /** By the slot generation whose release ends them. */
+  readonly #slotGenerations = new Map<number, Holds>();
 
   constructor(ring: Ring) {
     this.#ring = ring;
   }
 
-  /** Objects that are kept, once for each filling. */
+  /** Objects that are kept, once for each slot generation. */
   get size(): number {
-    return [...this.#fillings.values()].reduce((sum, { objects }) => sum + objects.size, 0);
+    return [...this.#slotGenerations.values()].reduce((sum, { objects }) => sum + objects.size, 0);
   }
 
   /** Keeps `object` from the garbage collector. */
@@ -34,11 +34,11 @@ export class UnflushedHolds {
     else holds.callbacks.push(callback);
   }
 
-  /** The filling is in a segment, like all older ones. */
+  /** The slot generation is in a segment, like all older ones. */
   release(slotSequence: number): void {
-    for (const [sequence, { callbacks }] of this.#fillings) {
+    for (const [sequence, { callbacks }] of this.#slotGenerations) {
       if (sequence > slotSequence) return;
-      this.#fillings.delete(sequence);
+      this.#slotGenerations.delete(sequence);
       for (const callback of callbacks) callback();
     }
   }
@@ -47,6 +47,6 @@ export class UnflushedHolds {
     const { slotSequence, slotsInUse, slotUsedBytes } = this.#ring;
     if (slotsInUse === 0) return undefined;
     const sequence = slotUsedBytes > 0 ? slotSequence : slotSequence - 1;
-    return this.#fillings.getOrInsertComputed(sequence, () => ({ objects: new Set(), callbacks: [] }));
+    return this.#slotGenerations.getOrInsertComputed(sequence, () => ({ objects: new Set(), callbacks: [] }));
   }
 }

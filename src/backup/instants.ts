@@ -40,7 +40,7 @@ export async function capturedInstant(
     ancestry: () =>
       ancestry(
         coordinator,
-        lanes.some(({ recovered }) => recovered.fillings.length > 0),
+        lanes.some(({ recovered }) => recovered.slotGenerations.length > 0),
       ),
     complete: async (place) => {
       const pool = copyPoolOf(environment);
@@ -83,7 +83,7 @@ export async function flushInto(
     failed: () => undefined,
     sleep: (milliseconds) => systemTimers.sleep(milliseconds),
   });
-  scheduler.addRecovered(lane, recovered.fillings, await snapshotsOfCuts(sources, lane.ring, recovered));
+  scheduler.addRecovered(lane, recovered.slotGenerations, await snapshotsOfCuts(sources, lane.ring, recovered));
   // A target that cannot be reached fails the backup, as it does for a copy.
   scheduler.hurry();
   await scheduler.drain();

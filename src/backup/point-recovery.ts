@@ -7,7 +7,7 @@ import {
   type Piece,
   pieceKey,
   type Point,
-  type PointFilling,
+  type PointSlotGeneration,
 } from './target/point-format.ts';
 import { viewOf } from '../base/bytes.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
@@ -31,9 +31,11 @@ export async function recoverPoint(target: ObjectStore, head: BackupHead): Promi
   const point = await loadPoint(target, head);
   const { state, revised } = await replayManifest(target, head, point);
   const lanes: CapturedLane[] = [];
-  for (const last of new Map(point.fillings.map((filling) => [filling.lane, filling])).values()) {
-    const fillings = point.fillings.filter(({ lane }) => lane === last.lane);
-    lanes.push(await recoverLane(target, head, state, last, fillings));
+  for (const last of new Map(
+    point.slotGenerations.map((slotGeneration) => [slotGeneration.lane, slotGeneration]),
+  ).values()) {
+    const slotGenerations = point.slotGenerations.filter(({ lane }) => lane === last.lane);
+    lanes.push(await recoverLane(target, head, state, last, slotGenerations));
   }
   return { state, revised, lanes };
 }
@@ -60,15 +62,15 @@ async function recoverLane(
   target: ObjectStore,
   { storeId, number }: BackupHead,
   state: State,
-  { lane, slotBytes }: PointFilling,
-  fillings: readonly PointFilling[],
+  { lane, slotBytes }: PointSlotGeneration,
+  slotGenerations: readonly PointSlotGeneration[],
 ): Promise<CapturedLane> {
-  const geometry = { slots: fillings.length, slotBytes };
+  const geometry = { slots: slotGenerations.length, slotBytes };
   const ring = new SharedArrayBuffer(ringBytes(geometry, false));
   const flushed = state.lanes.get(lane) ?? { slotSequence: -1, blockSequence: -1 };
   let { slotSequence, blockSequence } = flushed;
   const slots: LoadedSlot[] = [];
-  for (const { pieces } of fillings) {
+  for (const { pieces } of slotGenerations) {
     slotSequence += 1;
     const slot = new Uint8Array(ring, slotBase(geometry, slotSequence), slotBytes);
     const blocks: FoundBlock[] = [];

@@ -94,7 +94,7 @@ export async function restoreChecked(
 export async function restoreSuccessor(
   place: BackupPlace,
   storeId: Uint8Array,
-  { environment, ...options }: RestoreCopying & { readonly dir: string } & Pick<Filling, 'environment'>,
+  { environment, ...options }: RestoreCopying & { readonly dir: string } & Pick<Restoration, 'environment'>,
   isOutdated: boolean,
   read: () => Promise<ReadPoint>,
 ): Promise<void> {
@@ -103,15 +103,15 @@ export async function restoreSuccessor(
     if (!isOutdated) findMark(fileSystem, paths);
     const inherits = options.objects !== undefined || fileSystem.statSync(paths.objects)?.kind === 'other';
     // A supervisor may kill each start that takes long, so an attempt keeps the segments of the one before.
-    const filling = { ...locked, ...(await read()), storeId, place, options, environment, resumed: true, inherits };
+    const restoration = { ...locked, ...(await read()), storeId, place, options, environment, resumed: true, inherits };
     if (isOutdated) {
-      await copyObjects({ ...filling, inherits: true });
+      await copyObjects({ ...restoration, inherits: true });
       settleWalFolder(fileSystem, paths);
     }
     writeMark(fileSystem, paths, storeId);
     fileSystem.removeSync(join(paths.root, STORE_FILE));
     fileSystem.syncDirectorySync(paths.root);
-    await fill(filling);
+    await fill(restoration);
   });
 }
 
@@ -191,7 +191,7 @@ async function whileLocked<T>(
   }
 }
 
-interface Filling extends Place, ReadPoint {
+interface Restoration extends Place, ReadPoint {
   readonly environment: StoreEnvironment;
   readonly place: BackupPlace;
   /** The location of the objects is that of the store that was lost, and may have outlived it. */
@@ -200,34 +200,34 @@ interface Filling extends Place, ReadPoint {
   readonly options: RestoreCopying;
 }
 
-async function fill(filling: Filling): Promise<void> {
-  const { fileSystem, paths, head, state, storeId } = filling;
-  forgetSessions(filling);
+async function fill(restoration: Restoration): Promise<void> {
+  const { fileSystem, paths, head, state, storeId } = restoration;
+  forgetSessions(restoration);
   makeFolders(fileSystem, paths);
   fileSystem.syncDirectorySync(paths.root);
-  const checksums = await copyObjects(filling);
+  const checksums = await copyObjects(restoration);
   const revised = await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
-  const compaction = await notedOptions(filling.place.objects);
+  const compaction = await notedOptions(restoration.place.objects);
   if (compaction !== '') await optionsFile(fileSystem, paths).storeOptions(compaction);
   if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);
   else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
   if (head.point !== undefined && bytesEqual(storeId, head.storeId)) {
     const { number, point } = head;
-    const { history } = await readTerms(filling.place);
-    await new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(point);
+    const { history } = await readTerms(restoration.place);
+    await new Lineage(fileSystem, paths.root, restoration.place.descriptor).begin(point);
     const position = { manifest: String(revised), blocks: 0 };
     await writeSentMark(fileSystem, paths.root, {
       ...position,
       history,
       number,
       point,
-      ...(filling.isRewound && { isRewound: true }),
+      ...(restoration.isRewound && { isRewound: true }),
     });
   }
   writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
-  if (filling.options.objects === undefined) return;
+  if (restoration.options.objects === undefined) return;
   const owner = fileIdentity(join(paths.root, STORE_FILE));
-  const location = locationOf(destinationOf(filling).descriptor, fileIdentity, 0);
+  const location = locationOf(destinationOf(restoration).descriptor, fileIdentity, 0);
   await writeOwnerFile(fileSystem, paths.root, {
     key: claimKey(claimPrefix(storeId), 1, systemRandom),
     owner,
@@ -235,31 +235,31 @@ async function fill(filling: Filling): Promise<void> {
   });
 }
 
-function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
+function destinationOf({ options, paths }: Restoration): ObjectStoreComponent {
   return componentOf(options.objects ?? paths.objects, paths.root);
 }
 
 /** Returns the checksums of the new objects by key. */
-async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string>> {
-  const { place, head, state, storeId: newStoreId, options } = filling;
-  const component = destinationOf(filling);
-  const into = new GuardedObjectStore(await madeWith(component, modeOf(place), filling.paths.root).open(), {
-    fence: filling.fence,
+async function copyObjects(restoration: Restoration): Promise<ReadonlyMap<string, string>> {
+  const { place, head, state, storeId: newStoreId, options } = restoration;
+  const component = destinationOf(restoration);
+  const into = new GuardedObjectStore(await madeWith(component, modeOf(place), restoration.paths.root).open(), {
+    fence: restoration.fence,
   });
-  const pool = copyPoolOf(filling.environment);
+  const pool = copyPoolOf(restoration.environment);
   try {
     await refuseReplica(into);
-    const present = await (filling.inherits === true ? inheritedObjects : presentObjects)(into, filling);
+    const present = await (restoration.inherits === true ? inheritedObjects : presentObjects)(into, restoration);
     // A location without segments may still have a claim of the store that this one replaces.
     // One that cannot be listed is left to a takeover, as is one whose owner may still be running.
     const { claims } = await listClaims(into, claimPrefix(newStoreId)).catch(() => ({ claims: [] }));
-    if (claims.length > 0 && filling.inherits !== true) await into.delete(claims.map(({ key }) => key));
+    if (claims.length > 0 && restoration.inherits !== true) await into.delete(claims.map(({ key }) => key));
     const { storeId } = head;
-    const [from, to] = [place.descriptor, fencedDescriptor(component.descriptor, filling.fence)];
+    const [from, to] = [place.descriptor, fencedDescriptor(component.descriptor, restoration.fence)];
     const jobs = factsOf(state)
       .objects.filter(({ key }) => !present.has(key))
       .map((object): CopyJob => ({ type: 'copy', from, to, storeId, newStoreId, ...object }));
-    return new Map([...present, ...(await copyAll(jobs, filling.through(pool), options))]);
+    return new Map([...present, ...(await copyAll(jobs, restoration.through(pool), options))]);
   } finally {
     await pool.close();
     await into.close();
@@ -272,7 +272,7 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
  */
 async function presentObjects(
   into: ObjectStore,
-  { storeId, resumed, options, state }: Filling,
+  { storeId, resumed, options, state }: Restoration,
 ): Promise<Map<string, string>> {
   const present = new Map<string, string>();
   const stale: string[] = [];
@@ -306,7 +306,7 @@ async function refuseReplica(into: ObjectStore): Promise<void> {
 }
 
 /** Those that the state names. Others stay, as orphans: they may hold records that the replica never got. */
-async function inheritedObjects(into: ObjectStore, { storeId, state }: Filling): Promise<Map<string, string>> {
+async function inheritedObjects(into: ObjectStore, { storeId, state }: Restoration): Promise<Map<string, string>> {
   const present = new Map<string, string>();
   await sideBySide(factsOf(state).objects, async ({ key, checksum }) => {
     const size = await into.size(key);

@@ -29,7 +29,7 @@ export class TextMemory {
   readonly initials: Buffer = this.#bytes('initials');
   readonly nameHashes: Buffer = this.#bytes('name_hashes');
   /** Whoever fills the memory counts this up, so that the one before can tell. */
-  fillings: number = 0;
+  inputVersion: number = 0;
 
   constructor() {
     this.kernel.start();

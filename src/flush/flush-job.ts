@@ -1,6 +1,6 @@
 /**
- * The flush job: turns a filling of the ring into one segment in which each stream's records lie together. Runs in a
- * pool worker, or where a store is opened or closed, and reads the ring's memory in place.
+ * The flush job: turns a slot generation of the ring into one segment in which each stream's records lie together. Runs
+ * in a pool worker, or where a store is opened or closed, and reads the ring's memory in place.
  */
 import { assert } from '../base/assert.ts';
 import { viewOf } from '../base/bytes.ts';
@@ -18,7 +18,7 @@ import { RunWriter } from './run-writer.ts';
 import { groupFrames } from './slot-frames.ts';
 import { cutFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
 
-/** What is known of a stream's consumers and publishers as a filling ends, and where the stream is by then. */
+/** What is known of a stream's consumers and publishers as a slot generation ends, and where the stream is by then. */
 export interface TrackingSnapshot {
   /** In the form of `src/record/tracking-format.ts`. */
   readonly entries: Uint8Array;
@@ -31,7 +31,7 @@ export interface FlushJob {
   readonly type: 'flush';
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
-  /** Fillings that follow each other, oldest first. */
+  /** Slot generations that follow each other, oldest first. */
   readonly slots: readonly SealedSlot[];
   readonly storeId: Uint8Array;
   readonly objects: ObjectStoreDescriptor;
@@ -39,7 +39,7 @@ export interface FlushJob {
   readonly createdAt: number;
   /** Streams that are flushed without LZ4. */
   readonly compression: ReadonlyMap<number, ChunkForm>;
-  /** As of the end of the filling, by stream; also of streams that have no frame in it. */
+  /** As of the end of the slot generation, by stream; also of streams that have no frame in it. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
   /** Of its streams that still exist, by id: what is dead need not be written. Default: everything is. */
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
@@ -64,7 +64,7 @@ export interface FlushedRun extends SegmentRun {
   readonly localOffset: number;
 }
 
-/** The segment; without runs there is none, for the filling held nothing to keep. */
+/** The segment; without runs there is none, for the slot generation held nothing to keep. */
 export interface FlushedSegment {
   readonly objectKey: string;
   readonly bytes: number;
@@ -139,7 +139,7 @@ function framesOf({ ring, geometry, slots, snapshots, kept }: FlushJob): Frames 
   return kept === undefined ? frames : keptFrames(frames, kept);
 }
 
-/** Spelled out: a spread here costs 7 us a run, and a filling may have thousands. */
+/** Spelled out: a spread here costs 7 us a run, and a slot generation may have thousands. */
 function flushedRun(run: SegmentRun, trackingSnapshot: boolean, localOffset: number): FlushedRun {
   return {
     streamId: run.streamId,

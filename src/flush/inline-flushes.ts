@@ -1,4 +1,7 @@
-/** Decides which fillings become inline objects, and encodes those on this thread: a worker would only add delay. */
+/**
+ * Decides which slot generations become inline objects, and encodes those on this thread: a worker would only add
+ * delay.
+ */
 import type { Clock } from '../base/clock.ts';
 import type { SharedCoordinator } from '../coordinator/coordinator.ts';
 import type { InlineTotals, WithContent } from '../coordinator/inline-objects.ts';
@@ -12,11 +15,11 @@ import type { SealedSlot } from '../ring/producer.ts';
 import { type FlushedSegment, type FlushJob, runFlushJob } from './flush-job.ts';
 import { ReservedKeys } from './reserved-keys.ts';
 
-/** Of the frames of a filling, before compression. */
-const FILLING_BYTES_MAX: number = 128 * KIB;
+/** Of the frames of a slot generation, before compression. */
+const SLOT_GENERATION_BYTES_MAX: number = 128 * KIB;
 /** Of all inline objects of a store. Each counts at least a page, so this bounds their number too. */
 const BACKLOG_BYTES_MAX: number = 256 * MIB;
-/** Milliseconds between two looks at the totals, while fillings are flushed. */
+/** Milliseconds between two looks at the totals, while slot generations are flushed. */
 const LOOK_INTERVAL = 1_000;
 const KEYS_AT_ONCE = 128;
 
@@ -66,7 +69,7 @@ export class InlineFlushes {
         bytes += payloadBytesAt(view, at);
       }
     }
-    return this.#hasRoom && bytes <= FILLING_BYTES_MAX;
+    return this.#hasRoom && bytes <= SLOT_GENERATION_BYTES_MAX;
   }
 
   async encode(job: FlushJob): Promise<{ readonly segment: FlushedSegment; readonly content: Uint8Array }> {

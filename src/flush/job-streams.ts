@@ -1,4 +1,4 @@
-/** What a flush job is told about streams: only about those in its fillings, however many the store has. */
+/** What a flush job is told about streams: only about those in its slot generations, however many the store has. */
 import { inSlices, type Sliced, Slicer } from '../base/slices.ts';
 import { type Coordinator, ONE_RUN } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
@@ -37,7 +37,7 @@ export function* codecsIn(
   return needed;
 }
 
-/** Of the streams in the fillings, and of `others`. Deleted streams are left out. */
+/** Of the streams in the slot generations, and of `others`. Deleted streams are left out. */
 export async function logStartsOf(
   coordinator: Coordinator,
   lane: Ring,

@@ -1,4 +1,6 @@
-/** Copies the part of a filling that is flushed a second time, and closes the gaps between its offsets. Pure. */
+/**
+ * Copies the part of a slot generation that is flushed a second time, and closes the gaps between its offsets. Pure.
+ */
 import { assert } from '../base/assert.ts';
 import { alignUp, viewOf, writeUint64 } from '../base/bytes.ts';
 import {

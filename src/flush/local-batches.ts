@@ -1,6 +1,6 @@
 /**
- * The atomic batches of a filling whose offsets the coordinator assigns. A stream's records are cut into runs at each
- * batch, so that a refused one takes nothing else with it.
+ * The atomic batches of a slot generation whose offsets the coordinator assigns. A stream's records are cut into runs
+ * at each batch, so that a refused one takes nothing else with it.
  */
 import { assert, required } from '../base/assert.ts';
 import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';

@@ -1,9 +1,9 @@
-/** What a filling whose offsets the coordinator assigns claims of publishers. */
+/** What a slot generation whose offsets the coordinator assigns claims of publishers. */
 import { mapped, type Sliced } from '../base/slices.ts';
 import type { CommitRun, PublisherClaim } from '../coordinator/coordinator.ts';
 import type { FlushedRun } from './flush-job.ts';
 
-/** By stream id, in the order of the stream's runs; offsets are those of the filling's frames. */
+/** By stream id, in the order of the stream's runs; offsets are those of the slot generation's frames. */
 export type LocalClaims = ReadonlyMap<number, readonly PublisherClaim[]>;
 
 /** Gives each run the claims of its records. Their offsets then count from the start of the run, like its own. */

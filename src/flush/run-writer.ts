@@ -1,4 +1,4 @@
-/** Writes one stream's part of a filling as a run: snapshot first, then records, tracking on the last chunk. */
+/** Writes one stream's part of a slot generation as a run: snapshot first, then records, tracking on the last chunk. */
 import { cutFrame } from '../record/frame-cut.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
@@ -43,8 +43,8 @@ export class RunWriter {
   }
 
   /**
-   * Writes a run that is one chunk of records, without a promise: a filling of many streams has little else. Returns
-   * `undefined`, with nothing done, for any other run, and while the output has to be waited for.
+   * Writes a run that is one chunk of records, without a promise: a slot generation of many streams has little else.
+   * Returns `undefined`, with nothing done, for any other run, and while the output has to be waited for.
    */
   writeNow(streamId: number, settled: SettledFrames, compression: ChunkForm): SegmentRun | undefined {
     const { frames, tracking, nextOffset, epoch } = settled;

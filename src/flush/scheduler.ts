@@ -1,6 +1,7 @@
 /**
- * Flushes sealed fillings: several jobs run at once, and their commits happen in the order of the log. A filling is
- * released only when its segment is committed, so a crash at any step finds its records in one of the two.
+ * Flushes sealed slot generations: several jobs run at once, and their commits happen in the order of the log. A slot
+ * generation is released only when its segment is committed, so a crash at any step finds its records in one of the
+ * two.
  */
 import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
@@ -37,9 +38,9 @@ const RETRY_FIRST = 100;
 const RETRY_MAX = 10_000;
 /** Asking for a descriptor burdens no service. */
 const SHORTAGE_RETRY_MAX = 500;
-/** A worker that ends takes only its job with it: a filling is given to so many, one after the other. */
+/** A worker that ends takes only its job with it: a slot generation is given to so many, one after the other. */
 const WORKERS_MAX = 3;
-/** A filling that loses so often lets the other process get ahead. */
+/** A slot generation that loses so often lets the other process get ahead. */
 const REFUSALS_UNPAUSED = 4;
 /** Of a commit that has batches and no object. */
 const NO_CHECKSUM = '0'.repeat(16);
@@ -50,8 +51,8 @@ export interface FlushLane {
   readonly geometry: RingGeometry;
 }
 
-/** What is still to be committed of a filling whose offsets the coordinator assigns. */
-export interface LocalFilling {
+/** What is still to be committed of a slot generation whose offsets the coordinator assigns. */
+export interface LocalSlotGeneration {
   readonly claims: LocalClaims;
   /** In log order. */
   readonly batches: readonly LocalBatch[];
@@ -73,8 +74,10 @@ export interface FlushOptions {
   /** Whether appends to the lane wait for what is being flushed, or would outrun a gentle flush. Default always. */
   readonly isPressed?: (lane: number) => boolean;
   /** Absent with a WAL. */
-  readonly local?: (slot: SealedSlot) => LocalFilling;
-  /** A filling is committed: its memory is free. Without an answer there was nothing to commit. It is awaited. */
+  readonly local?: (slot: SealedSlot) => LocalSlotGeneration;
+  /**
+   * A slot generation is committed: its memory is free. Without an answer there was nothing to commit. It is awaited.
+   */
   readonly committed: (
     slot: SealedSlot,
     segment: FlushedSegment,
@@ -137,7 +140,7 @@ export class FlushScheduler {
   /** How long a job waits for descriptors, or for its code: only `open` and `close` cannot wait for ever. */
   #shortagePatience = Infinity;
   readonly #hurry = new Signal();
-  /** By stream id, of recovered fillings. */
+  /** By stream id, of recovered slot generations. */
   readonly #logStarts = new WeakMap<readonly SealedSlot[], FlushJob['logStarts']>();
   #lastRuns: WeakRef<FlushedRun[]> | undefined;
 
@@ -152,8 +155,8 @@ export class FlushScheduler {
   }
 
   /**
-   * Flushes fillings that follow each other into one segment, oldest first, once `ready` resolves: their blocks are
-   * durable then.
+   * Flushes slot generations that follow each other into one segment, oldest first, once `ready` resolves: their blocks
+   * are durable then.
    */
   add(
     lane: FlushLane,
@@ -179,17 +182,17 @@ export class FlushScheduler {
   }
 
   /**
-   * Flushes the fillings that recovery has found, each with its snapshots. Records that were deleted or trimmed since
-   * are left out: they may be what did not fit on the disk.
+   * Flushes the slot generations that recovery has found, each with its snapshots. Records that were deleted or trimmed
+   * since are left out: they may be what did not fit on the disk.
    */
   addRecovered(
     lane: FlushLane,
-    fillings: readonly SealedSlot[],
+    slotGenerations: readonly SealedSlot[],
     snapshots: ReadonlyMap<number, FlushJob['snapshots']>,
   ): void {
-    // Side by side, every filling would add a slice to each turn of the event loop.
+    // Side by side, every slot generation would add a slice to each turn of the event loop.
     const lookups = new Turns();
-    for (const slot of fillings) {
+    for (const slot of slotGenerations) {
       const slots = [slot];
       const others = snapshots.get(slot.slotSequence)?.keys() ?? [];
       const found = lookups.take(() => logStartsOf(this.#options.coordinator, lane, slots, others));
@@ -297,8 +300,8 @@ export class FlushScheduler {
   }
 
   /**
-   * Commits a segment. A machine that slept may wake up after the reservation of its key has ended: then the filling,
-   * which is still in the ring, is written again. So are the runs that the coordinator refuses.
+   * Commits a segment. A machine that slept may wake up after the reservation of its key has ended: then the slot
+   * generation, which is still in the ring, is written again. So are the runs that the coordinator refuses.
    */
   async #settle(
     lane: FlushLane,

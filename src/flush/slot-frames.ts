@@ -1,4 +1,4 @@
-/** Groups the frames of fillings by stream, in stream order and, within a stream, in log order. */
+/** Groups the frames of slot generations by stream, in stream order and, within a stream, in log order. */
 import { atOnce, type Sliced } from '../base/slices.ts';
 import { payloadBytesAt, BLOCK_HEADER_BYTES, blockBytes } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase } from '../ring/geometry.ts';
@@ -18,9 +18,9 @@ const NO_LINK = 0;
 const FIRST_LINKS = 256;
 
 /**
- * Walks every block of the fillings, oldest first. Their bytes were checked when they were produced or recovered.
- * `others` are streams that get a group even without a frame. Each group is made in its turn, because lists for all
- * streams at once would triple the heap of a flush.
+ * Walks every block of the slot generations, oldest first. Their bytes were checked when they were produced or
+ * recovered. `others` are streams that get a group even without a frame. Each group is made in its turn, because lists
+ * for all streams at once would triple the heap of a flush.
  */
 export function* groupFrames(
   view: DataView,

@@ -1,6 +1,6 @@
 /**
- * What the frames of one stream in a filling come to: which of them hold, where a truncation cut one, and the tracking
- * they carry. Pure.
+ * What the frames of one stream in a slot generation come to: which of them hold, where a truncation cut one, and the
+ * tracking they carry. Pure.
  */
 import { readUint64 } from '../base/bytes.ts';
 import { FRAME_FIELD, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND } from '../record/frame-format.ts';
@@ -16,7 +16,7 @@ export interface StreamTruncation {
 }
 
 export interface SettledFrames {
-  /** Those with offsets, as indexes of the ring. A filling may have too many for an object each. */
+  /** Those with offsets, as indexes of the ring. A slot generation may have too many for an object each. */
   readonly frames: readonly number[];
   /** By frame: the offset where a truncation ended it. Absent without a truncation. */
   readonly cutAt?: ReadonlyMap<number, number> | undefined;

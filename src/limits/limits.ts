@@ -38,8 +38,8 @@ export const SLOT_BYTES_MAX: number = 512 * MIB;
 export const SLOT_BYTES_DEFAULT: number = 32 * MIB;
 export const RING_BYTES_MAX: number = 2 * GIB;
 /**
- * A filling with records of so many streams waits for the next one, to become one segment with it; with more of them,
- * both might have more runs than a segment takes. The ring has two slots left for appends then
+ * A slot generation with records of so many streams waits for the next one, to become one segment with it; with more of
+ * them, both might have more runs than a segment takes. The ring has two slots left for appends then
  * (docs/internals/decisions/flush.md).
  */
 export const HELD_STREAMS_MIN = 3_000;

@@ -44,9 +44,9 @@ export class Memtable {
   readonly #positions: LogPositions;
   readonly #locate: Locate;
   readonly #streams = new Map<number, StreamIndex>();
-  /** Those with frames in each filling, so that dropping one touches no other stream. */
+  /** Those with frames in each slot generation, so that dropping one touches no other stream. */
   readonly #slots = new Map<number, StreamIndex[]>();
-  /** Streams with a truncation that is in no segment yet, and the filling of their last. */
+  /** Streams with a truncation that is in no segment yet, and the slot generation of their last. */
   readonly #truncated = new Map<number, number>();
   readonly #followed: Followed;
   /** Of followed streams, the first frame that nobody was told to be durable: its log position. */
@@ -76,7 +76,7 @@ export class Memtable {
   get streamCount(): number {
     this.#indexRecent();
     if (this.#sweeps === 0) return this.#active;
-    // Until the sweep ends, a stream may count once for each unflushed filling.
+    // Until the sweep ends, a stream may count once for each unflushed slot generation.
     return Math.min(
       this.#active,
       [...this.#slots.values()].reduce((sum, { length }) => sum + length, 0),
@@ -89,7 +89,7 @@ export class Memtable {
     for (const streamId of this.#streams.keys()) if (this.#find(streamId) !== undefined) yield streamId;
   }
 
-  /** Streams with frames in a filling. */
+  /** Streams with frames in a slot generation. */
   streamsIn(slotSequence: number): number {
     this.#indexRecent();
     return this.streamsAtMostIn(slotSequence);
@@ -183,7 +183,7 @@ export class Memtable {
   #dropFlushed(index: StreamIndex): StreamIndex | undefined {
     index.dropBefore(this.#flushedEnd);
     if (index.length > 0) return index;
-    // It may have been replaced since it became empty, while a filling still lists it.
+    // It may have been replaced since it became empty, while a slot generation still lists it.
     if (index.isIdle || this.#streams.get(index.streamId) !== index) return undefined;
     index.isIdle = true;
     this.#active -= 1;
@@ -229,7 +229,7 @@ export class Memtable {
     else members.push(index);
   }
 
-  /** The filling is in a segment: forgets its frames, and those of any older one. */
+  /** The slot generation is in a segment: forgets its frames, and those of any older one. */
   dropThrough(slotSequence: number): void {
     this.#indexRecent();
     this.#times.clear();

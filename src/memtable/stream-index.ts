@@ -10,7 +10,7 @@ const ROOM_KEPT = 64;
 
 export class StreamIndex {
   readonly streamId: number;
-  /** The last filling that a frame was added in. */
+  /** The last slot generation that a frame was added in. */
   latestSlot = -1;
   /** All its frames were flushed, and it only waits to be used again. */
   isIdle = true;

@@ -148,7 +148,7 @@ function writeKey(memory: FrameMemory, at: number, key: NonNullable<KeyField>): 
   return at + 12 + key.size;
 }
 
-/** Zeroes up to the next record: leftover bytes of an older filling would make equal records differ. */
+/** Zeroes up to the next record: leftover bytes of an older slot generation would make equal records differ. */
 export function padRecord(bytes: Uint8Array, at: number, end: number): number {
   const padded = at + paddedRecord(end - at);
   for (let index = end; index < padded; index += 1) bytes[index] = 0;

@@ -11,8 +11,8 @@ export class PackedValues {
   readonly ranges: Uint32Array;
   /** Where both lie, until it is used for others; without one they stay. */
   readonly memory: LineMemory | undefined;
-  /** Which filling of the text kernel's input last had some of them. */
-  filling: number = -1;
+  /** Which version of the text kernel's input last had some of them. */
+  inputVersion: number = -1;
 
   constructor(bytes: Buffer, ranges: Uint32Array, memory?: LineMemory) {
     this.bytes = bytes;

@@ -7,7 +7,7 @@
  *   8 magic u32        "MRBK"                                                                           (producer)
  *  12 version u16, lane u16
  *  16 store id 16 B
- *  32 slot sequence u64   which filling of the slot: a recycled file holds blocks of older sequences
+ *  32 slot sequence u64   which generation of the slot: a recycled file holds blocks of older sequences
  *  40 block sequence u64  contiguous over the whole life of a lane
  *  48 position u32        of this header in the slot
  *  52 payload bytes u32   of frames behind the header; padding to 4,096 follows and is not covered
@@ -136,7 +136,7 @@ export function blockSequenceAt(view: DataView, at: number): number {
   return readUint64(view, at + BLOCK_SEQUENCE);
 }
 
-/** Whether the producer's header at `at` is that of this block, at this position of this filling. */
+/** Whether the producer's header at `at` is that of this block, at this position of this slot generation. */
 export function isBlockAt(view: DataView, at: number, block: number, slotSequence: number, position: number): boolean {
   return (
     blockSequenceAt(view, at) === block &&
@@ -150,7 +150,7 @@ export function blockBytes(payloadBytes: number): number {
   return alignUp(BLOCK_HEADER_BYTES + payloadBytes, PAGE_BYTES);
 }
 
-/** Seeds the checksum, so that a valid block at the wrong place, or of an older filling, does not pass. */
+/** Seeds the checksum, so that a valid block at the wrong place, or of an older slot generation, does not pass. */
 export function blockSeed(slotSequence: number, position: number): bigint {
   return (BigInt(slotSequence) << 32n) | BigInt(position);
 }

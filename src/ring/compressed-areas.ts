@@ -1,7 +1,7 @@
 /**
- * Where the compressed blocks of a filling stay from their compression until its flush is committed. The areas lie
- * behind the ring's slots. A filling takes the first free one, so that no more memory is touched than the backlog
- * needs. The compressor writes them; the WAL worker and the flush read.
+ * Where the compressed blocks of a slot generation stay from their compression until its flush is committed. The areas
+ * lie behind the ring's slots. A slot generation takes the first free one, so that no more memory is touched than the
+ * backlog needs. The compressor writes them; the WAL worker and the flush read.
  */
 import { SLOTS_MAX } from '../limits/limits.ts';
 import { areaBytes, CONTROL_BYTES, type RingGeometry, ringBytes } from './geometry.ts';
@@ -9,7 +9,7 @@ import { areaBytes, CONTROL_BYTES, type RingGeometry, ringBytes } from './geomet
 /** Behind the other words of the ring's first page. */
 const WORDS_AT: number = CONTROL_BYTES / 2;
 
-/** Fillings are stored plus one, so that zeroed memory names none. */
+/** Slot generations are stored plus one, so that zeroed memory names none. */
 const FLUSHED = 0;
 const OWNERS = 1;
 const USED_BYTES: number = OWNERS + SLOTS_MAX;
@@ -23,7 +23,7 @@ export interface Area {
   readonly end: number;
   /** How far it may grow. */
   readonly limit: number;
-  /** Bytes of the filling that its flush need not compress again. */
+  /** Bytes of the slot generation that its flush need not compress again. */
   readonly reusedBytes: number;
 }
 
@@ -41,7 +41,7 @@ export class CompressedAreas {
     this.count = this.#bytes > 0 && ring.byteLength >= ringBytes(geometry, true) ? geometry.slots : 0;
   }
 
-  /** The area of a filling that is not flushed yet; `undefined` when it has none. */
+  /** The area of a slot generation that is not flushed yet; `undefined` when it has none. */
   of(slotSequence: number): Area | undefined {
     for (let index = 0; index < this.count; index += 1) {
       if (this.#load(OWNERS + index) === slotSequence + 1) return this.#area(index);
@@ -49,7 +49,7 @@ export class CompressedAreas {
     return undefined;
   }
 
-  /** Writer: compressor. As `of`, but gives a filling without an area the first free one. */
+  /** Writer: compressor. As `of`, but gives a slot generation without an area the first free one. */
   take(slotSequence: number): Area | undefined {
     const own = this.of(slotSequence);
     if (own !== undefined) return own;
@@ -71,7 +71,9 @@ export class CompressedAreas {
     this.#store(USED_BYTES + index, end - start);
   }
 
-  /** Writer: the store's thread. Frees the areas of a filling whose flush is committed, and of all older ones. */
+  /**
+   * Writer: the store's thread. Frees the areas of a slot generation whose flush is committed, and of all older ones.
+   */
   release(slotSequence: number): void {
     this.#store(FLUSHED, slotSequence + 1);
   }

@@ -52,12 +52,12 @@ export function allocateRing(geometry: RingGeometry, hasAreas = false): SharedAr
   return allocateSharedPages(ringBytes(geometry, hasAreas));
 }
 
-/** Which slot holds a filling. */
+/** Which slot holds a slot generation. */
 export function slotIndexOf(geometry: RingGeometry, slotSequence: number): number {
   return slotSequence % geometry.slots;
 }
 
-/** Where a filling begins in the ring's memory. */
+/** Where a slot generation begins in the ring's memory. */
 export function slotBase(geometry: RingGeometry, slotSequence: number): number {
   return CONTROL_BYTES + slotIndexOf(geometry, slotSequence) * geometry.slotBytes;
 }

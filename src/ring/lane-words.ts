@@ -41,16 +41,16 @@ const TWO_POW_32 = 2 ** 32;
 const MICROSECONDS = 1_000;
 const COMMIT_TIME_MAX: number = 2 ** 31 - 2;
 
-/** The end of a slot is counted in pages; the low bits of its word are those of the filling's sequence. */
-const FILLING_BITS = 14;
-const FILLINGS: number = 2 ** FILLING_BITS;
+/** The end of a slot is counted in pages; the low bits of its word are those of the slot generation's sequence. */
+const SLOT_GENERATION_BITS = 14;
+const SLOT_GENERATIONS: number = 2 ** SLOT_GENERATION_BITS;
 
-/** As the end of a filling: it still takes blocks. */
+/** As the end of a slot generation: it still takes blocks. */
 export const NOT_ENDED = 0;
-/** As the end of a filling: it ended, and all of it was durable, since its slot was given to another. */
+/** As the end of a slot generation: it ended, and all of it was durable, since its slot was given to another. */
 export const RECYCLED = -1;
 
-assert(SLOT_BYTES_MAX / PAGE_BYTES < 2 ** (32 - FILLING_BITS), 'the end of the largest slot fits its word');
+assert(SLOT_BYTES_MAX / PAGE_BYTES < 2 ** (32 - SLOT_GENERATION_BITS), 'the end of the largest slot fits its word');
 
 /** The smallest number not below `last` whose low 32 bits are `word`. */
 export function widen(last: number, word: number): number {
@@ -214,23 +214,30 @@ export class LaneWords {
     return word === 0 ? Infinity : (word - 1) / MICROSECONDS;
   }
 
-  /** Writer: producer. Position in the slot where its filling ended. */
+  /** Writer: producer. Position in the slot where its slot generation ended. */
   publishSlotEnd(slotIndex: number, slotSequence: number, position: number): void {
     const pages = position / PAGE_BYTES;
-    assert(Number.isInteger(pages) && pages < 2 ** (32 - FILLING_BITS), 'a filling ends at a page of its slot');
-    Atomics.store(this.#words, slotEndWord(slotIndex), (pages * FILLINGS + (slotSequence % FILLINGS)) | 0);
+    assert(
+      Number.isInteger(pages) && pages < 2 ** (32 - SLOT_GENERATION_BITS),
+      'a slot generation ends at a page of its slot',
+    );
+    Atomics.store(
+      this.#words,
+      slotEndWord(slotIndex),
+      (pages * SLOT_GENERATIONS + (slotSequence % SLOT_GENERATIONS)) | 0,
+    );
   }
 
   /**
-   * Reader: WAL worker. Where filling `slotSequence` of the slot ended; `NOT_ENDED`, or `RECYCLED` when a younger
-   * filling of the slot has ended since. The word names its filling: while the worker rests at the end of one, the
-   * producer may go all around the ring, and the end of another must not pass for this one's.
+   * Reader: WAL worker. Where generation `slotSequence` of the slot ended; `NOT_ENDED`, or `RECYCLED` when a
+   * younger generation of the slot has ended since. The word names its slot generation: while the worker rests at the
+   * end of one, the producer may go all around the ring, and the end of another must not pass for this one's.
    */
   slotEnd(slotIndex: number, slotSequence: number): number {
     const word = Atomics.load(this.#words, slotEndWord(slotIndex)) >>> 0;
-    const pages = word >>> FILLING_BITS;
-    const ahead = (word - slotSequence) & (FILLINGS - 1);
-    if (pages === 0 || ahead >= FILLINGS / 2) return NOT_ENDED;
+    const pages = word >>> SLOT_GENERATION_BITS;
+    const ahead = (word - slotSequence) & (SLOT_GENERATIONS - 1);
+    if (pages === 0 || ahead >= SLOT_GENERATIONS / 2) return NOT_ENDED;
     return ahead === 0 ? pages * PAGE_BYTES : RECYCLED;
   }
 
@@ -259,7 +266,7 @@ export class LaneWords {
     Atomics.store(this.#words, BUDGET_LIMIT, Math.floor(bytes / PAGE_BYTES));
   }
 
-  /** Reader: producer. `Infinity` where the budget leaves slots whole. A filling may outgrow it. */
+  /** Reader: producer. `Infinity` where the budget leaves slots whole. A slot generation may outgrow it. */
   get budgetLimit(): number {
     return this.#limit(BUDGET_LIMIT, Infinity);
   }

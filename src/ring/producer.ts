@@ -2,7 +2,8 @@
  * The producer's side of a ring: hands out space in the open block, closes blocks, and moves from slot to slot. Runs on
  * the one thread that owns the lane and knows nothing of what the bytes mean.
  *
- * A filling of a slot is free again only when `release` says so; until then the ring is full and `reserve` answers -1.
+ * A generation of a slot is free again only when `release` says so; until then the ring is full and `reserve` answers
+ * -1.
  */
 import { assert } from '../base/assert.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
@@ -32,11 +33,11 @@ export interface ProducerObserver {
   closing(): void;
   /** A block was published. `nextBlock` is one past its sequence, `logEnd` the log position one past its bytes. */
   closed(nextBlock: number, logEnd: number): void;
-  /** A filling ended. */
+  /** A slot generation ended. */
   sealed(slot: SealedSlot, reason: FlushReason): void;
 }
 
-/** A filling that takes no more blocks. */
+/** A slot generation that takes no more blocks. */
 export interface SealedSlot {
   readonly slotSequence: number;
   /** End of its last block, as a position in the slot. */
@@ -60,13 +61,13 @@ export class RingProducer {
   readonly #identity: LaneIdentity;
   readonly #doorbell: Pick<Doorbell, 'ring'>;
   readonly #observer: ProducerObserver;
-  /** Fillings up to this one are free. */
+  /** Slot generations up to this one are free. */
   #released: number;
   #slotSequence: number;
-  /** Whether the current slot has been opened; otherwise its memory may still hold an unreleased filling. */
+  /** Whether the current slot has been opened; otherwise its memory may still hold an unreleased slot generation. */
   #slotOpen = false;
   #base = 0;
-  /** Log position at which the current filling begins. */
+  /** Log position at which the current slot generation begins. */
   #logStart = 0;
   #slotLimit = 0;
   #blockSequence: number;
@@ -138,12 +139,12 @@ export class RingProducer {
     return this.hasOpenBlock ? this.#position - this.#blockStart : 0;
   }
 
-  /** Bytes used in the current filling. */
+  /** Bytes used in the current slot generation. */
   get slotUsedBytes(): number {
     return this.#slotOpen ? this.#position - this.#base : 0;
   }
 
-  /** Fillings that are not free: the current one included, once open. */
+  /** Slot generations that are not free: the current one included, once open. */
   get slotsInUse(): number {
     return this.#slotSequence - this.#released - (this.#slotOpen ? 0 : 1);
   }
@@ -175,7 +176,7 @@ export class RingProducer {
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
     if (this.#slotOpen && this.#position + needed > this.#slotLimit) this.sealSlot();
     if (!this.#slotOpen && !this.#openSlot()) return -1;
-    // The first block of a filling may exceed the limit of its slot.
+    // The first block of a slot generation may exceed the limit of its slot.
     this.#slotLimit = Math.max(this.#slotLimit, alignUp(this.#position + needed, PAGE_BYTES));
     this.#blockStart = this.#position;
     this.#position += BLOCK_HEADER_BYTES;
@@ -213,7 +214,7 @@ export class RingProducer {
     this.#hasHeaders = true;
   }
 
-  /** Log position of an index handed out for the current filling. */
+  /** Log position of an index handed out for the current slot generation. */
   logPositionOf(index: number): number {
     return this.#logStart + (index - this.#base);
   }
@@ -340,7 +341,7 @@ export class RingProducer {
     this.#doorbell.ring();
   }
 
-  /** Ends the current filling; `undefined` when it holds nothing. The next `reserve` opens another. */
+  /** Ends the current slot generation; `undefined` when it holds nothing. The next `reserve` opens another. */
   sealSlot(reason: FlushReason = 'full'): SealedSlot | undefined {
     this.closeBlock();
     if (!this.#slotOpen || this.#position === this.#base + FIRST_BLOCK_POSITION) return undefined;
@@ -355,13 +356,13 @@ export class RingProducer {
     this.#doorbell.ring();
     this.#slotOpen = false;
     this.#slotSequence += 1;
-    this.positions.endFilling(sealed.endPosition);
+    this.positions.endSlotGeneration(sealed.endPosition);
     this.#logStart = this.positions.of(this.#slotSequence, 0);
     this.#observer.sealed(sealed, reason);
     return sealed;
   }
 
-  /** Frees a filling and all older ones: their records are safe elsewhere. */
+  /** Frees a slot generation and all older ones: their records are safe elsewhere. */
   release(slotSequence: number): void {
     assert(slotSequence > this.#released, 'slots are released in order');
     assert(slotSequence < this.#slotSequence, 'only sealed slots are released');

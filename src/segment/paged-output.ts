@@ -25,7 +25,7 @@ export class PagedOutput {
   readonly #sink: SegmentSink;
   readonly #isInPages: boolean;
   readonly #bufferBytes: number;
-  #filling: Uint8Array;
+  #current: Uint8Array;
   #other: Uint8Array;
   #filled = 0;
   #inFlight: Promise<void> | undefined;
@@ -38,7 +38,7 @@ export class PagedOutput {
     this.#sink = sink;
     this.#isInPages = sink.copies !== true;
     this.#bufferBytes = this.#isInPages ? writeBytes : COPIED_BUFFER_BYTES;
-    this.#filling = this.#buffer();
+    this.#current = this.#buffer();
     this.#other = this.#buffer();
   }
 
@@ -63,7 +63,7 @@ export class PagedOutput {
     while (from < bytes.length) {
       if (this.#filled === this.#bufferBytes) this.#startWrite();
       const count = Math.min(bytes.length - from, this.#bufferBytes - this.#filled);
-      this.#filling.set(count === bytes.length ? bytes : bytes.subarray(from, from + count), this.#filled);
+      this.#current.set(count === bytes.length ? bytes : bytes.subarray(from, from + count), this.#filled);
       this.#filled += count;
       from += count;
     }
@@ -109,15 +109,15 @@ export class PagedOutput {
     if (this.#released) return;
     this.#released = true;
     if (!this.#isInPages) return;
-    pages.recycle(this.#filling);
+    pages.recycle(this.#current);
     pages.recycle(this.#other);
   }
 
   #startWrite(): void {
     assert(this.#inFlight === undefined && !this.#released, 'one write at a time');
-    const full = this.#filling;
+    const full = this.#current;
     const bytes = full.subarray(0, this.#filled);
-    this.#filling = this.#other;
+    this.#current = this.#other;
     this.#other = full;
     this.#filled = 0;
     // Whoever waits is told; a sink that has failed takes nothing more.

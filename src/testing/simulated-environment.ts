@@ -66,7 +66,7 @@ export class SimulatedEnvironment implements StoreEnvironment {
   readonly timers: ProcessTimers;
   /** Rings that were handed out. */
   readonly rings: SharedArrayBuffer[] = [];
-  /** Few, so that simulated stores hold fillings back. */
+  /** Few, so that simulated stores hold slot generations back. */
   readonly heldStreamsMin = 2;
   readonly #schedule: Schedule;
   readonly #supply: RingSupply;

@@ -28,8 +28,8 @@ export class FieldConditions {
   readonly #fields: readonly JsonField<boolean>[];
   /** By field: its path and its values, as `where.h` takes them. Absent if they are not for the kernel. */
   readonly #names: readonly (readonly string[])[] | undefined;
-  /** While the memory has this count of fillings, the names are still in it. */
-  #filling = -1;
+  /** While the memory has this input version, the names are still in it. */
+  #inputVersion = -1;
 
   constructor(where: Where) {
     const conditions = conditionsOf(where);
@@ -87,14 +87,14 @@ export class FieldConditions {
   /** The kernel's memory with the names in it; `undefined` if the scanner has to judge everything. */
   #prepared(): TextMemory | undefined {
     const memory = this.#names && textMemory();
-    if (memory === undefined || memory.fillings === this.#filling) return memory;
+    if (memory === undefined || memory.inputVersion === this.#inputVersion) return memory;
     let count = 0;
     let end = 0;
     for (const [field, names] of this.#names?.entries() ?? []) {
       for (const name of names) memory.nameEnds[count++] = end += memory.names.write(flat(name), end);
       memory.paths[field + 1] = count;
     }
-    this.#filling = memory.fillings += 1;
+    this.#inputVersion = memory.inputVersion += 1;
     return memory;
   }
 

@@ -136,7 +136,7 @@ export class JsonSplitter {
   #read(slice: Buffer): void {
     const memory = textMemory();
     if (memory !== undefined) {
-      memory.fillings += 1;
+      memory.inputVersion += 1;
       memory.input.set(slice);
     }
     const origin = this.#position;

@@ -37,7 +37,7 @@ export interface Stretch {
 interface Loaded {
   readonly from: number;
   readonly to: number;
-  readonly filling: number;
+  readonly inputVersion: number;
 }
 
 export class KernelReader {
@@ -102,7 +102,8 @@ export class KernelReader {
   #load(lines: PackedValues, from: number, table: TableShape | undefined): Loaded | undefined {
     const memory = this.#memory;
     const known = this.#loaded;
-    if (known?.filling === memory.fillings && lines.filling === known.filling && from < known.to) return known;
+    if (known?.inputVersion === memory.inputVersion && lines.inputVersion === known.inputVersion && from < known.to)
+      return known;
     const { bytes, ranges } = lines;
     const start = ranges[2 * from] as number;
     const room = memory.input.length;
@@ -115,9 +116,9 @@ export class KernelReader {
     memory.ranges.set(ranges.subarray(2 * from, 2 * to));
     memory.kernel.loaded(to - from, start);
     this.#configure(table);
-    memory.fillings += 1;
-    lines.filling = memory.fillings;
-    this.#loaded = { from, to, filling: memory.fillings };
+    memory.inputVersion += 1;
+    lines.inputVersion = memory.inputVersion;
+    this.#loaded = { from, to, inputVersion: memory.inputVersion };
     return this.#loaded;
   }
 

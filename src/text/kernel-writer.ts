@@ -99,6 +99,6 @@ function loadRows(memory: TextMemory, cursor: RecordCursor, most: number): numbe
   }
   cursor.bytes.copy(input, 0, start, end);
   memory.kernel.loaded_rows(count, start);
-  memory.fillings += 1;
+  memory.inputVersion += 1;
   return count;
 }

@@ -1,7 +1,7 @@
 /**
  * What a truncation leaves of a stream's tracking. The runs behind the cut take with them what they hold of it, and
  * that may be the newest snapshot. So the segment that commits a truncation has a snapshot of its own: a tracker sees
- * to that for its stream, and here it is made for fillings that were found as the store was opened.
+ * to that for its stream, and here it is made for slot generations that were found as the store was opened.
  */
 import type { Announcer } from '../base/channels.ts';
 import { inSlices, visit } from '../base/slices.ts';
@@ -16,7 +16,7 @@ import { type LoadedTracking, loadTracking } from './tracking-loader.ts';
 import type { RecoveredFrame } from '../wal/recovered-frames.ts';
 import type { RecoveredLane } from '../wal/recovery.ts';
 
-/** Of fillings that hold a truncation, by their sequence. */
+/** Of slot generations that hold a truncation, by their sequence. */
 export type CutSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
 
 /** Streams whose tracking is read at once: objects may be far away. */
@@ -28,7 +28,7 @@ export interface CutSources {
   readonly announcer: Announcer;
 }
 
-/** Snapshots of the cut streams, each as of the end of the filling that it is for. */
+/** Snapshots of the cut streams, each as of the end of the slot generation that it is for. */
 export async function snapshotsOfCuts(
   sources: CutSources,
   ring: SharedArrayBuffer,
@@ -39,7 +39,7 @@ export async function snapshotsOfCuts(
     visit(frames, 0.25, ({ header }) => header.kind === FRAME_KIND.truncation && cut.set(header.streamId, [])),
   );
   if (cut.size > 0) await inSlices(visit(frames, 0.25, (frame) => cut.get(frame.header.streamId)?.push(frame)));
-  const byFilling = new Map<number, Map<number, TrackingSnapshot>>();
+  const bySlotGeneration = new Map<number, Map<number, TrackingSnapshot>>();
   const streams = [...cut];
   for (let from = 0; from < streams.length; from += STREAMS_AT_ONCE) {
     const group = streams.slice(from, from + STREAMS_AT_ONCE);
@@ -48,11 +48,11 @@ export async function snapshotsOfCuts(
       const tracking = loaded[index];
       if (tracking === undefined) continue;
       for (const [slotSequence, snapshot] of replay(tracking, new DataView(ring), held)) {
-        byFilling.getOrInsertComputed(slotSequence, () => new Map()).set(streamId, snapshot);
+        bySlotGeneration.getOrInsertComputed(slotSequence, () => new Map()).set(streamId, snapshot);
       }
     }
   }
-  return byFilling;
+  return bySlotGeneration;
 }
 
 /**
@@ -72,7 +72,7 @@ async function load(
   }
 }
 
-/** The state at the end of each filling in which the stream is cut. */
+/** The state at the end of each slot generation in which the stream is cut. */
 function replay(
   { state }: LoadedTracking,
   view: DataView,

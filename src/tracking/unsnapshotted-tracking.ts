@@ -16,7 +16,7 @@ export class UnsnapshottedTracking {
   #bytes: number;
   #runs: number;
   #wanted = false;
-  /** References that entries of the open filling name. */
+  /** References that entries of the open slot generation name. */
   #consumers: Set<string> | undefined;
   #publishers: Set<string> | undefined;
 
@@ -41,8 +41,8 @@ export class UnsnapshottedTracking {
     this.#wanted = true;
   }
 
-  /** The open filling ends. Returns whether there is anything that a snapshot could replace. */
-  endFilling(): boolean {
+  /** The open slot generation ends. Returns whether there is anything that a snapshot could replace. */
+  endSlotGeneration(): boolean {
     if (this.#consumers !== undefined || this.#publishers !== undefined) this.#count();
     return this.#bytes > 0 || this.#wanted;
   }

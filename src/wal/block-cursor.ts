@@ -3,7 +3,9 @@ import { FIRST_BLOCK_POSITION, type RingGeometry, slotIndexOf } from '../ring/ge
 import type { BlockPlace } from '../ring/handover-words.ts';
 import { type LaneWords, NOT_ENDED } from '../ring/lane-words.ts';
 
-/** Where a closed block lies that follows the one which ends at `next`: in the next filling if that ended there. */
+/**
+ * Where a closed block lies that follows the one which ends at `next`: in the next slot generation if that ended there.
+ */
 export function followSlot(words: LaneWords, geometry: RingGeometry, next: BlockPlace): BlockPlace {
   const { block, slotSequence, position } = next;
   const end = words.slotEnd(slotIndexOf(geometry, slotSequence), slotSequence);

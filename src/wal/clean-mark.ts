@@ -9,7 +9,7 @@
  *   4 version u16, lane u16
  *   8 store id 16 B
  *  24 slot sequence u64, block sequence u64     where the lane goes on; each plus one, since -1 stands for none
- *  40 slot sequence u64, block sequence u64     the last filling in segments: must be what the coordinator says
+ *  40 slot sequence u64, block sequence u64     the last slot generation in segments: must be what the coordinator says
  *  56 checksum u64                              xxh64 of bytes [0, 56)
  * ```
  */
@@ -24,7 +24,7 @@ import { xxh64 } from '../codec/checksum.ts';
 import { STORE_ID_BYTES } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, slotIndexOf } from '../ring/geometry.ts';
 import type { LaneStart } from '../ring/producer.ts';
-import { claimedFilling } from './scan.ts';
+import { claimedSlotGeneration } from './scan.ts';
 import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
 
 export const CLEAN_MAGIC = 0x4c43524d;
@@ -92,11 +92,11 @@ export function watchCleanMark(place: LanePlace, flushed: LaneStart): (() => boo
     if (path === undefined || fileSystem.statSync(join(directory, cleanMarkName(lane))) === undefined) return false;
     const page = new Uint8Array(PAGE_BYTES);
     readFileAtSync(fileSystem, path, page, FIRST_BLOCK_POSITION);
-    return !(claimedFilling(page, FIRST_BLOCK_POSITION, place, 0) >= start.slotSequence);
+    return !(claimedSlotGeneration(page, FIRST_BLOCK_POSITION, place, 0) >= start.slotSequence);
   };
 }
 
-/** A lane acknowledges nothing before the first block of the filling `start` is durable. */
+/** A lane acknowledges nothing before the first block of the slot generation `start` is durable. */
 function isWritten(place: MarkPlace, start: LaneStart): boolean {
   return filesToSearch(place, start).some((path) => hasHeaderFrom(place, path, start));
 }
@@ -124,9 +124,9 @@ function hasHeaderFrom(place: MarkPlace, path: string, start: LaneStart): boolea
     }
     let isOver = bytes.subarray(-PAGE_BYTES).every((byte) => byte === 0);
     for (let at = 0; at < bytes.length; at += PAGE_BYTES) {
-      const filling = claimedFilling(bytes, from + at, place, at);
-      if (filling >= start.slotSequence) return true;
-      isOver ||= !Number.isNaN(filling);
+      const slotGeneration = claimedSlotGeneration(bytes, from + at, place, at);
+      if (slotGeneration >= start.slotSequence) return true;
+      isOver ||= !Number.isNaN(slotGeneration);
     }
     if (isOver && !isFirst && !salvage) return false;
     from += bytes.length;

@@ -22,7 +22,7 @@ const STEP_BYTES: number = MIB;
 /** A lane to erase: plain data that survives `postMessage`. */
 export interface LaneErasure extends LaneIdentity {
   readonly geometry: RingGeometry;
-  /** The last filling whose flush is committed; -1 and -1 when there is none. */
+  /** The last slot generation whose flush is committed; -1 and -1 when there is none. */
   readonly flushed: LaneStart;
   /** Zeros that are read may be in the page cache only, where a failed sync has left them. Default false. */
   readonly rewrites?: boolean;

@@ -32,7 +32,7 @@ export class Handover {
   /** One past the last block that the compressor has passed on. */
   #passed = 0;
   #stopped = false;
-  /** In the area of that filling, the first block that is not written yet. */
+  /** In the area of that slot generation, the first block that is not written yet. */
   #cursor = { slotSequence: -1, at: 0 };
 
   /** `undefined` where the lane is never compressed. */
@@ -56,8 +56,8 @@ export class Handover {
   }
 
   /**
-   * One past the last block that may be written now, of those from `next` to `closed`. `end`: of the filling of `next`,
-   * as far as it is known.
+   * One past the last block that may be written now, of those from `next` to `closed`. `end`: of the slot generation of
+   * `next`, as far as it is known.
    */
   writable(next: BlockPlace, closed: number, end: number): number {
     if (this.#state === 'own') return this.#handOver(next, closed, end) ?? closed;

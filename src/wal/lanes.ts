@@ -19,7 +19,7 @@ export function lanesOf(fileSystem: FileSystem, directory: string): Map<number, 
 
 export const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 
-/** The last filling of a lane that is in segments. */
+/** The last slot generation of a lane that is in segments. */
 export async function flushedOf(
   coordinator: { flushedSlots(): Promise<readonly (LaneStart & { readonly lane: number })[]> },
   lane: number,

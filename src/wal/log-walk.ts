@@ -1,6 +1,6 @@
 /**
- * Follows a lane's log block by block through its fillings, deciding each place by `BLOCK_TABLE`. Pure: it is given the
- * blocks that were found and answers which of them are the log.
+ * Follows a lane's log block by block through its slot generations, deciding each place by `BLOCK_TABLE`. Pure: it is
+ * given the blocks that were found and answers which of them are the log.
  */
 import { type Sliced, visit } from '../base/slices.ts';
 import { blockBytes } from '../ring/block-format.ts';
@@ -8,8 +8,8 @@ import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { BLOCK_TABLE, type BlockFacts, decide, LOG_ENDS } from './recovery-table.ts';
 import type { FoundBlock } from './scan.ts';
 
-/** The blocks found of one filling, by position. */
-export interface Filling {
+/** The blocks found of one slot generation, by position. */
+export interface SlotGeneration {
   readonly slotSequence: number;
   readonly blocks: readonly FoundBlock[];
 }
@@ -36,47 +36,51 @@ export interface LogWalk {
 }
 
 /**
- * The fillings younger than `flushed`, oldest first and without a hole: one that left nothing is there without blocks.
- * Of each slot only its youngest filling is real, and of that only the blocks that no younger filling has replaced:
- * what lies behind a torn write is never part of the log again, for the log went on with the same sequences elsewhere.
+ * The slot generations younger than `flushed`, oldest first and without a hole: one that left nothing is there without
+ * blocks. Of each slot only its youngest slot generation is real, and of that only the blocks that no younger slot
+ * generation has replaced: what lies behind a torn write is never part of the log again, for the log went on with the
+ * same sequences elsewhere.
  */
-export function fillingsOf(slots: readonly (readonly FoundBlock[])[], flushed: number): Filling[] {
+export function slotGenerationsOf(slots: readonly (readonly FoundBlock[])[], flushed: number): SlotGeneration[] {
   const bySequence = new Map<number, readonly FoundBlock[]>();
   let newest = flushed;
   for (const blocks of slots) {
     const youngest = blocks.reduce((most, block) => Math.max(most, block.slotSequence), -1);
     if (youngest <= flushed) continue;
-    const filling = blocks.filter((block) => block.slotSequence === youngest);
-    bySequence.set(youngest, filling);
+    const slotGeneration = blocks.filter((block) => block.slotSequence === youngest);
+    bySequence.set(youngest, slotGeneration);
     newest = Math.max(newest, youngest);
   }
-  const fillings: Filling[] = [];
+  const slotGenerations: SlotGeneration[] = [];
   let replacedFrom = Infinity;
   for (let slotSequence = newest; slotSequence > Math.max(flushed, newest - slots.length); slotSequence -= 1) {
     const found = bySequence.get(slotSequence) ?? [];
     const blocks = found.filter((block) => block.blockSequence < replacedFrom);
     replacedFrom = found.reduce((least, block) => Math.min(least, block.blockSequence), replacedFrom);
-    fillings.push({ slotSequence, blocks });
+    slotGenerations.push({ slotSequence, blocks });
   }
-  return fillings.reverse();
+  return slotGenerations.reverse();
 }
 
 /** Walks from block `firstBlock`. Behind a damage the walk goes on at the next intact block, for a salvage to use. */
-export function* walkLog(fillings: readonly Filling[], firstBlock: number): Sliced<LogWalk> {
+export function* walkLog(slotGenerations: readonly SlotGeneration[], firstBlock: number): Sliced<LogWalk> {
   const blocks: FoundBlock[] = [];
   const damages: Damage[] = [];
   let due = firstBlock;
   let endedBy = LOG_ENDS;
-  const youngest = fillings.findLastIndex((filling) => firstOf(filling) !== undefined);
-  for (const [index, filling] of fillings.entries()) {
-    const next = fillings[index + 1];
+  const youngest = slotGenerations.findLastIndex((slotGeneration) => firstOf(slotGeneration) !== undefined);
+  for (const [index, slotGeneration] of slotGenerations.entries()) {
+    const next = slotGenerations[index + 1];
     const byPosition = new Map<number, FoundBlock>();
-    yield* visit(filling.blocks, 0.25, (block) => byPosition.set(block.position, block));
+    yield* visit(slotGeneration.blocks, 0.25, (block) => byPosition.set(block.position, block));
     let position = FIRST_BLOCK_POSITION;
     for (;;) {
       yield 2;
       const here = byPosition.get(position);
-      const row = decide(BLOCK_TABLE, factsAt({ filling, next, complete: index < youngest, here, position, due }));
+      const row = decide(
+        BLOCK_TABLE,
+        factsAt({ slotGeneration, next, complete: index < youngest, here, position, due }),
+      );
       if (row.then === 'accept' && here !== undefined) {
         blocks.push(here);
         due += 1;
@@ -85,8 +89,8 @@ export function* walkLog(fillings: readonly Filling[], firstBlock: number): Slic
       }
       endedBy = row.label;
       if (row.then !== 'damaged') break;
-      const { slotSequence } = filling;
-      const intact = intactFrom(filling.blocks, position, due);
+      const { slotSequence } = slotGeneration;
+      const intact = intactFrom(slotGeneration.blocks, position, due);
       const resumesWith = intact?.blockSequence ?? firstOf(next)?.blockSequence ?? due;
       const resumesAt = intact?.position;
       damages.push({ label: row.label, slotSequence, position, blockSequence: due, resumesWith, resumesAt });
@@ -99,11 +103,11 @@ export function* walkLog(fillings: readonly Filling[], firstBlock: number): Slic
 }
 
 interface Place {
-  readonly filling: Filling;
-  readonly next: Filling | undefined;
+  readonly slotGeneration: SlotGeneration;
+  readonly next: SlotGeneration | undefined;
   /**
-   * A younger filling begins with an intact block. What is left of this one in front of that block's sequence is no
-   * remainder of a torn write, so the log went past it.
+   * A younger slot generation begins with an intact block. What is left of this one in front of that block's sequence
+   * is no remainder of a torn write, so the log went past it.
    */
   readonly complete: boolean;
   readonly here: FoundBlock | undefined;
@@ -112,14 +116,14 @@ interface Place {
 }
 
 /** Facts are computed when a row asks: most places are valid, and the search for proof behind them is linear. */
-function factsAt({ filling, next, complete, here, position, due }: Place): BlockFacts {
+function factsAt({ slotGeneration, next, complete, here, position, due }: Place): BlockFacts {
   return {
     valid: here?.blockSequence === due,
     laterHere: here !== undefined && here.blockSequence > due,
     get durableBehind(): boolean {
-      if (complete && intactFrom(filling.blocks, position, due) !== undefined) return true;
+      if (complete && intactFrom(slotGeneration.blocks, position, due) !== undefined) return true;
       // From the end: where anything proves it, the last block usually does.
-      return filling.blocks.findLast((b) => b.writeStart > position && b.blockSequence > due) !== undefined;
+      return slotGeneration.blocks.findLast((b) => b.writeStart > position && b.blockSequence > due) !== undefined;
     },
     get younger(): BlockFacts['younger'] {
       const first = firstOf(next);
@@ -142,8 +146,8 @@ function intactFrom(blocks: readonly FoundBlock[], position: number, due: number
   return blocks[low];
 }
 
-/** The block that a filling begins with, when it is intact. */
-function firstOf(filling: Filling | undefined): FoundBlock | undefined {
-  const first = filling?.blocks[0];
+/** The block that a slot generation begins with, when it is intact. */
+function firstOf(slotGeneration: SlotGeneration | undefined): FoundBlock | undefined {
+  const first = slotGeneration?.blocks[0];
   return first?.position === FIRST_BLOCK_POSITION ? first : undefined;
 }

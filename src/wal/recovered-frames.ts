@@ -10,7 +10,7 @@ export interface RecoveredFrame {
   readonly at: number;
 }
 
-/** Reads the headers from the ring, so it is valid only until the fillings are released. */
+/** Reads the headers from the ring, so it is valid only until the slot generations are released. */
 export class RecoveredFrames implements Iterable<RecoveredFrame> {
   length: number = 0;
   /** User records in them. */

@@ -36,17 +36,20 @@ export const FILE_TABLE: readonly FileRow[] = [
 
 /** What is known about the place where the next block of the log is due. */
 export interface BlockFacts {
-  /** A block with the right filling, sequence and position, whose checksum holds. */
+  /** A block with the right slot generation, sequence and position, whose checksum holds. */
   readonly valid: boolean;
   /** As `valid`, but a later block than the one that is due. */
   readonly laterHere: boolean;
-  /** A later block of the same filling is intact, and it or one behind it was written when this place was durable. */
+  /**
+   * A later block of the same slot generation is intact, and it or one behind it was written when this place was
+   * durable.
+   */
   readonly durableBehind: boolean;
-  /** How the next filling begins: with the block due here, with a later one, or its beginning says nothing. */
+  /** How the next slot generation begins: with the block due here, with a later one, or its beginning says nothing. */
   readonly younger: 'none' | 'continues' | 'skips';
 }
 
-export type BlockDecision = 'accept' | 'damaged' | 'filling-ends' | 'log-ends';
+export type BlockDecision = 'accept' | 'damaged' | 'generation-ends' | 'log-ends';
 
 export interface BlockRow {
   readonly label: string;
@@ -61,7 +64,7 @@ export const BLOCK_TABLE: readonly BlockRow[] = [
   { label: 'B1', when: (b) => b.valid, then: 'accept' },
   { label: 'B2', when: (b) => b.laterHere, then: 'damaged' },
   { label: 'B3', when: (b) => b.durableBehind, then: 'damaged' },
-  { label: 'B4', when: (b) => b.younger === 'continues', then: 'filling-ends' },
+  { label: 'B4', when: (b) => b.younger === 'continues', then: 'generation-ends' },
   { label: 'B5', when: (b) => b.younger === 'skips', then: 'damaged' },
   { label: LOG_ENDS, when: () => true, then: 'log-ends' },
 ];

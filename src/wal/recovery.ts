@@ -1,6 +1,6 @@
 /**
- * Recovery of a lane: reads its slot files into the ring, finds the log in them, and hands every unflushed filling on
- * to be flushed. It writes nothing, so that recovering twice, or being killed in between, gives the same.
+ * Recovery of a lane: reads its slot files into the ring, finds the log in them, and hands every unflushed slot
+ * generation on to be flushed. It writes nothing, so that recovering twice, or being killed in between, gives the same.
  */
 import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
@@ -19,7 +19,7 @@ import { FRAME_KIND } from '../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
 import { copyLastWrite, type LastWrite } from './last-write.ts';
-import { type Damage, fillingsOf, type LogWalk, walkLog } from './log-walk.ts';
+import { type Damage, slotGenerationsOf, type LogWalk, walkLog } from './log-walk.ts';
 import { RecoveredFrames } from './recovered-frames.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
@@ -33,13 +33,15 @@ const READ_BYTES: number = 8 * MIB;
 const FILES_AT_ONCE = 4;
 /** The block of an atomic batch may fill a slot. */
 const FRAMES_AT_ONCE = 256;
-/** So many power losses in a row may tear the first write of a filling; a header further away is damaged itself. */
-const TORN_FILLINGS_MAX: number = 2 ** 20;
+/**
+ * So many power losses in a row may tear the first write of a slot generation; a header further away is damaged itself.
+ */
+const TORN_SLOT_GENERATIONS_MAX: number = 2 ** 20;
 
 export interface RecoveryInput extends LanePlace {
   readonly geometry: RingGeometry;
   readonly ring: SharedArrayBuffer;
-  /** The last filling that the coordinator has as segments; -1 and -1 when there is none. */
+  /** The last slot generation that the coordinator has as segments; -1 and -1 when there is none. */
   readonly flushed: LaneStart;
   /** How far a stream has come by the coordinator; `undefined` when the stream was deleted. */
   readonly stored: (streamId: number) => StreamPosition | undefined;
@@ -80,10 +82,10 @@ export interface RecoveryReport {
 export interface RecoveredLane {
   /** Where the lane goes on. */
   readonly start: LaneStart;
-  /** Fillings up to this one are free. */
+  /** Slot generations up to this one are free. */
   readonly released: number;
-  /** Fillings to flush, oldest first. */
-  readonly fillings: readonly SealedSlot[];
+  /** Slot generations to flush, oldest first. */
+  readonly slotGenerations: readonly SealedSlot[];
   readonly frames: RecoveredFrames;
   /** Slot files that a salvage found missing or damaged: `rebuildSlotFiles` replaces them before the lane is opened. */
   readonly unusableFiles: readonly number[];
@@ -104,11 +106,11 @@ export function* recoverSlots(
   slots: readonly LoadedSlot[],
 ): Sliced<RecoveredLane & { readonly lastWrite?: LastWrite }> {
   const { flushed, geometry, clean } = input;
-  const fillings = fillingsOf(
+  const slotGenerations = slotGenerationsOf(
     slots.map(({ blocks }) => blocks),
     flushed.slotSequence,
   );
-  const walk = yield* walkLog(fillings, flushed.blockSequence + 1);
+  const walk = yield* walkLog(slotGenerations, flushed.blockSequence + 1);
   const [damage] = walk.damages;
   if (damage !== undefined && !input.salvage) {
     throw damageError(input, damage, wentRound(slots, flushed.slotSequence));
@@ -117,12 +119,12 @@ export function* recoverSlots(
   yield* expandBlocks(input, walk);
   const { frames, covered, lost, lostTruncations } = yield* collectFrames(input, walk);
   const sealed = yield* sealedSlots(walk, covered);
-  const newest = fillings.at(-1)?.slotSequence ?? flushed.slotSequence;
-  const slotSequence = nextFilling(slots, newest, sealed[0], geometry);
+  const newest = slotGenerations.at(-1)?.slotSequence ?? flushed.slotSequence;
+  const slotSequence = nextSlotGeneration(slots, newest, sealed[0], geometry);
   return {
     start: clean ?? { slotSequence, blockSequence: (walk.blocks.at(-1)?.blockSequence ?? flushed.blockSequence) + 1 },
     released: (sealed[0]?.slotSequence ?? clean?.slotSequence ?? slotSequence) - 1,
-    fillings: sealed,
+    slotGenerations: sealed,
     frames,
     unusableFiles: slots.flatMap(({ usable }, index) => (usable ? [] : [index])),
     ...(lastWrite !== undefined && slots[lastWrite.slotIndex]?.usable === true && { lastWrite }),
@@ -140,18 +142,18 @@ export function* recoverSlots(
 }
 
 /**
- * The first filling that no write has touched. One that ends in dropped blocks is never continued: a stale block behind
- * the new end could follow on. Nor is one used again of which a torn write left no more than a header: where pages of
- * two attempts are alike, the second could complete a block of the first.
+ * The first slot generation that no write has touched. One that ends in dropped blocks is never continued: a stale
+ * block behind the new end could follow on. Nor is one used again of which a torn write left no more than a header:
+ * where pages of two attempts are alike, the second could complete a block of the first.
  */
-function nextFilling(
+function nextSlotGeneration(
   slots: readonly LoadedSlot[],
   newest: number,
   oldest: SealedSlot | undefined,
   geometry: RingGeometry,
 ): number {
-  // While a filling waits for its flush, the ring ends one round behind it: what claims to lie there is damage.
-  const most = oldest === undefined ? newest + TORN_FILLINGS_MAX : oldest.slotSequence + geometry.slots - 1;
+  // While a slot generation waits for its flush, the ring ends one round behind it: what claims to lie there is damage.
+  const most = oldest === undefined ? newest + TORN_SLOT_GENERATIONS_MAX : oldest.slotSequence + geometry.slots - 1;
   const torn = slots.flatMap(({ torn }) => torn).filter((slotSequence) => slotSequence <= most);
   return torn.reduce((last, slotSequence) => Math.max(last, slotSequence), newest) + 1;
 }
@@ -162,7 +164,7 @@ type Earlier = readonly Promise<unknown>[];
 /** What a slot file gave. */
 export interface LoadedSlot {
   readonly blocks: readonly FoundBlock[];
-  /** Fillings that headers without a valid checksum name. */
+  /** Slot generations that headers without a valid checksum name. */
   readonly torn: readonly number[];
   readonly usable: boolean;
 }
@@ -198,7 +200,7 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   if (input.clean !== undefined) return { blocks: [], torn: [], usable };
   const isHere = (slotSequence: number): boolean => slotIndexOf(input.geometry, slotSequence) === slotIndex;
   const torn = new Set<number>();
-  const identity = { lane: input.lane, storeId: input.storeId, flushedFilling: input.flushed.slotSequence };
+  const identity = { lane: input.lane, storeId: input.storeId, flushedSlotGeneration: input.flushed.slotSequence };
   // The rest of the slot stays untouched, and takes no memory. A truncated file is salvaged as if it ended in zeros.
   const bytes = usable ? image.subarray(0, stat?.size) : image;
   const noteTorn = (slotSequence: number): unknown => torn.add(slotSequence);
@@ -400,9 +402,9 @@ const MANIFEST_ADVICE =
   'would not recover records flushed since';
 
 /**
- * Every slot holds a filling younger than the last that was flushed, as far as the coordinator knows. A filling takes
- * the place of one that was flushed, so when the log begins too late then, what lay in front of it was flushed, too:
- * nothing of the log is missing, and the coordinator is older than it.
+ * Every slot holds a slot generation younger than the last that was flushed, as far as the coordinator knows. A slot
+ * generation takes the place of one that was flushed, so when the log begins too late then, what lay in front of it was
+ * flushed, too: nothing of the log is missing, and the coordinator is older than it.
  */
 function wentRound(slots: readonly LoadedSlot[], flushed: number): boolean {
   return slots.every(({ blocks }) => blocks.some(({ slotSequence }) => slotSequence > flushed));
@@ -416,7 +418,8 @@ function damageError(input: RecoveryInput, damage: Damage, roundIsFull: boolean)
   });
 
   function problem(): string {
-    // All that was due of the log's first filling is gone: lost, or flushed, which an older manifest does not know.
+    // All that was due of the log's first slot generation is gone: lost, or flushed, which an older manifest does not
+    // know.
     const beginsLater = position === FIRST_BLOCK_POSITION && blockSequence === input.flushed.blockSequence + 1;
     if (label !== 'B2' && !(label === 'B5' && beginsLater)) {
       return `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label}): ${SALVAGE_ADVICE}`;

@@ -34,8 +34,8 @@ export interface FoundBlock {
 export interface ScanIdentity {
   readonly lane: number;
   readonly storeId: Uint8Array;
-  /** Blocks of this filling and of older ones are not looked at. Default: all are. */
-  readonly flushedFilling?: number;
+  /** Blocks of this slot generation and of older ones are not looked at. Default: all are. */
+  readonly flushedSlotGeneration?: number;
 }
 
 /** The block at `position` of the slot image in `bytes`; `undefined` when there is no valid one. */
@@ -51,7 +51,7 @@ export function blockAt(bytes: Uint8Array, position: number, identity: ScanIdent
   const isCompressed = isCompressedVersion(header.version);
   const isPlain = header.version <= BLOCK_VERSION_MAX && !isCompressed;
   if (isPlain && view.getUint32(position + BLOCK_HOME, true) !== 0) return undefined;
-  if (slotSequence <= (identity.flushedFilling ?? -1)) return undefined;
+  if (slotSequence <= (identity.flushedSlotGeneration ?? -1)) return undefined;
   if (!bytesEqual(header.storeId, identity.storeId)) return undefined;
   const seed = blockSeed(slotSequence, position);
   if (xxh64(bytes.subarray(position + BLOCK_CHECKED_FROM, end), seed) !== header.checksum) return undefined;
@@ -70,7 +70,7 @@ function atHome(view: DataView, block: FoundBlock): FoundBlock | undefined {
   return { ...block, position, payloadBytes, stored };
 }
 
-/** Told of each block of which only the header is there: the filling it claims. */
+/** Told of each block of which only the header is there: the slot generation it claims. */
 export type TornVisitor = (slotSequence: number) => void;
 
 /**
@@ -90,7 +90,7 @@ export function* findBlocksSliced(
   while (position + BLOCK_HEADER_BYTES <= Math.min(to, bytes.byteLength)) {
     const block = blockAt(bytes, position, identity);
     if (block === undefined) {
-      const claimed = torn === undefined ? NaN : claimedFilling(bytes, position, identity);
+      const claimed = torn === undefined ? NaN : claimedSlotGeneration(bytes, position, identity);
       if (!Number.isNaN(claimed)) torn?.(claimed);
       position += PAGE_BYTES;
       yield 0.25;
@@ -114,10 +114,10 @@ export function checkingWork(block: FoundBlock): number {
 }
 
 /**
- * The filling that a header without a valid checksum names; `NaN` when there is no header of this lane. `at`: where
- * `position` of the file lies in `bytes`.
+ * The slot generation that a header without a valid checksum names; `NaN` when there is no header of this lane. `at`:
+ * where `position` of the file lies in `bytes`.
  */
-export function claimedFilling(
+export function claimedSlotGeneration(
   bytes: Uint8Array,
   position: number,
   { lane, storeId }: ScanIdentity,

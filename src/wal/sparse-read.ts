@@ -17,8 +17,14 @@ export interface SparseRead {
   readonly touchedBytes: number;
 }
 
-/** The image gets the first window, and each with a part of what may be a block of a later filling than that. */
-export async function readUnflushed(file: FileHandle, image: Uint8Array, flushedFilling: number): Promise<SparseRead> {
+/**
+ * The image gets the first window, and each with a part of what may be a block of a later slot generation than that.
+ */
+export async function readUnflushed(
+  file: FileHandle,
+  image: Uint8Array,
+  flushedSlotGeneration: number,
+): Promise<SparseRead> {
   let aside: Uint8Array | undefined;
   let [position, neededBytes, touchedBytes] = [0, 0, 0];
   while (position < image.length) {
@@ -26,7 +32,7 @@ export async function readUnflushed(file: FileHandle, image: Uint8Array, flushed
     // The log is likely to go on where it ends with a window.
     const into = neededBytes >= position ? place : (aside ??= new Uint8Array(WINDOW_BYTES)).subarray(0, place.length);
     const window = into.subarray(0, await fill(file, into, position));
-    const claimed = claimedEnd(window, flushedFilling);
+    const claimed = claimedEnd(window, flushedSlotGeneration);
     if (claimed > 0) neededBytes = Math.max(neededBytes, position + claimed);
     if (claimed > 0 && into !== place) place.set(window);
     if (claimed > 0 || into === place) touchedBytes = position + window.length;
@@ -47,13 +53,14 @@ async function fill(file: FileHandle, into: Uint8Array, position: number): Promi
 }
 
 /** How far the unflushed blocks reach that begin in the window, by their unverified headers; 0 if there are none. */
-function claimedEnd(window: Uint8Array, flushedFilling: number): number {
+function claimedEnd(window: Uint8Array, flushedSlotGeneration: number): number {
   const view = viewOf(window);
   let end = 0;
   for (let at = 0; at + BLOCK_HEADER_BYTES <= window.length; at += PAGE_BYTES) {
     if (view.getUint32(at + 8, true) !== BLOCK_MAGIC) continue;
     const { slotSequence, payloadBytes } = readBlockHeader(view, at);
-    if (slotSequence > flushedFilling) end = Math.max(end, alignUp(at + BLOCK_HEADER_BYTES + payloadBytes, PAGE_BYTES));
+    if (slotSequence > flushedSlotGeneration)
+      end = Math.max(end, alignUp(at + BLOCK_HEADER_BYTES + payloadBytes, PAGE_BYTES));
   }
   return end;
 }

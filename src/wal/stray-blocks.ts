@@ -13,9 +13,9 @@ import { writeFailure } from '../errors/write-failure.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
 import { BLOCK_HEADER_BYTES, blockBytes } from '../ring/block-format.ts';
 import { slotBase, slotIndexOf } from '../ring/geometry.ts';
-import { fillingsOf, walkLog } from './log-walk.ts';
+import { slotGenerationsOf, walkLog } from './log-walk.ts';
 import { type LoadedSlot, loadSlots, recoverSlots, type RecoveryInput } from './recovery.ts';
-import { claimedFilling, type FoundBlock } from './scan.ts';
+import { claimedSlotGeneration, type FoundBlock } from './scan.ts';
 import { slotFileName } from './slot-files.ts';
 
 /** Ends the log where an earlier run follows. The marker must stay until this is done. Leaves the ring unusable. */
@@ -26,7 +26,9 @@ export async function dropStrayBlocks(lane: RecoveryInput): Promise<void> {
   if (strays.length === 0) return;
   // The search has changed the ring.
   await loadSlots(input);
-  const copies = [...new Set(strays.map(({ slotSequence }) => slotSequence))].map((filling) => copy(input, filling));
+  const copies = [...new Set(strays.map(({ slotSequence }) => slotSequence))].map((slotGeneration) =>
+    copy(input, slotGeneration),
+  );
   invalidate(input, strays.slice(1));
   // Last, because it may be what shows that there are two runs.
   invalidate(input, strays.slice(0, 1));
@@ -43,7 +45,7 @@ function* strayBlocks(input: RecoveryInput, slots: readonly LoadedSlot[]): Slice
   const { flushed } = input;
   const bySlot = slots.map(({ blocks }) => blocks);
   const found = bySlot.flat();
-  const { blocks } = yield* walkLog(fillingsOf(bySlot, flushed.slotSequence), flushed.blockSequence + 1);
+  const { blocks } = yield* walkLog(slotGenerationsOf(bySlot, flushed.slotSequence), flushed.blockSequence + 1);
   const breaks = blocks.flatMap((last, index) => {
     const next = blocks[index + 1];
     return next?.blockSequence === last.blockSequence + 1
@@ -85,7 +87,7 @@ function isMisnumberedAfter(last: FoundBlock, found: readonly FoundBlock[]): boo
 
 function hasHeaderAfter(input: RecoveryInput, last: FoundBlock): boolean {
   const image = imageOf(input, last.slotSequence);
-  return endOf(last) < image.length && claimedFilling(image, endOf(last), input) === last.slotSequence;
+  return endOf(last) < image.length && claimedSlotGeneration(image, endOf(last), input) === last.slotSequence;
 }
 
 /** `NaN` if the block's first frame has no time. */
@@ -97,18 +99,18 @@ function endOf({ position, payloadBytes }: FoundBlock): number {
   return position + blockBytes(payloadBytes);
 }
 
-function imageOf({ ring, geometry }: RecoveryInput, filling: number): Uint8Array {
-  return new Uint8Array(ring, slotBase(geometry, filling), geometry.slotBytes);
+function imageOf({ ring, geometry }: RecoveryInput, slotGeneration: number): Uint8Array {
+  return new Uint8Array(ring, slotBase(geometry, slotGeneration), geometry.slotBytes);
 }
 
 /**
  * Copies a slot file out of the WAL's folder, which a change of geometry removes. The name depends on the content, so
  * that a repair that was interrupted does not replace its first copy.
  */
-function copy(input: RecoveryInput, filling: number): string {
+function copy(input: RecoveryInput, slotGeneration: number): string {
   const { fileSystem, directory, lane, geometry } = input;
-  const name = slotFileName(lane, slotIndexOf(geometry, filling));
-  const bytes = imageOf(input, filling).subarray(0, fileSystem.statSync(join(directory, name))?.size);
+  const name = slotFileName(lane, slotIndexOf(geometry, slotGeneration));
+  const bytes = imageOf(input, slotGeneration).subarray(0, fileSystem.statSync(join(directory, name))?.size);
   const path = join(dirname(directory), `${name}.${xxh64(bytes).toString(16)}.stray`);
   try {
     replaceFileSync(fileSystem, path, bytes);
@@ -120,12 +122,12 @@ function copy(input: RecoveryInput, filling: number): string {
 
 function invalidate({ fileSystem, directory, lane, geometry }: RecoveryInput, blocks: readonly FoundBlock[]): void {
   const zeros = new Uint8Array(PAGE_BYTES);
-  for (const filling of new Set(blocks.map(({ slotSequence }) => slotSequence))) {
-    const path = join(directory, slotFileName(lane, slotIndexOf(geometry, filling)));
+  for (const slotGeneration of new Set(blocks.map(({ slotSequence }) => slotSequence))) {
+    const path = join(directory, slotFileName(lane, slotIndexOf(geometry, slotGeneration)));
     const file = fileSystem.openSync(path, { access: 'write' });
     try {
       for (const block of blocks) {
-        if (block.slotSequence === filling) writeWholeSync(file, zeros, (block.stored ?? block).position);
+        if (block.slotSequence === slotGeneration) writeWholeSync(file, zeros, (block.stored ?? block).position);
       }
       file.syncSync();
     } catch (error) {

@@ -88,7 +88,7 @@ class LaneWriter implements WrittenLane {
   readonly #account: StreamAccount;
   readonly #eraser: SlotEraser;
   readonly #files: GrowingFile[] = [];
-  /** By slot index: the filling last written since the lane was added, and what it takes of the file. */
+  /** By slot index: the slot generation last written since the lane was added, and what it takes of the file. */
   readonly #written: { readonly slotSequence: number; readonly ranges: FileRange[] }[] = [];
   readonly #handover: Handover | undefined;
   /** The first block that is not written. */
@@ -134,7 +134,7 @@ class LaneWriter implements WrittenLane {
     if (written !== undefined) return written.slotSequence > flushed.slotSequence ? written.ranges : [];
     const { geometry, start } = this.#assignment;
     if (flushed.blockSequence >= start.blockSequence - 1) return [];
-    // Recovered fillings await their flush: their files stay as recovery has judged them.
+    // Recovered slot generations await their flush: their files stay as recovery has judged them.
     const recovered = slotIndex + Math.floor((start.slotSequence - 1 - slotIndex) / geometry.slots) * geometry.slots;
     return recovered > flushed.slotSequence ? [{ from: FIRST_BLOCK_POSITION, to: geometry.slotBytes }] : [];
   }
@@ -179,7 +179,7 @@ class LaneWriter implements WrittenLane {
     const { slotSequence, position } = this.#next;
     const slotIndex = slotIndexOf(this.#assignment.geometry, slotSequence);
     const file = this.handleOf(slotIndex);
-    // Until its first write, the file may hold a filling that awaits its flush.
+    // Until its first write, the file may hold a slot generation that awaits its flush.
     if (position === FIRST_BLOCK_POSITION || file.isGrown) return false;
     return this.#words.slotEnd(slotIndex, slotSequence) === NOT_ENDED && file.growAhead(position);
   }
@@ -239,7 +239,7 @@ class LaneWriter implements WrittenLane {
   #seal(at: number, writeStart: number, position: number): number {
     const payloadBytes = payloadBytesAt(this.#view, at);
     const payload = at + BLOCK_HEADER_BYTES;
-    // The ring still holds older fillings, whose records must not return to the file as padding.
+    // The ring still holds older slot generations, whose records must not return to the file as padding.
     this.#quads.fill(0, (payload + payloadBytes) / QUAD_BYTES, (at + blockBytes(payloadBytes)) / QUAD_BYTES);
     const seed = blockSeed(this.#next.slotSequence, position);
     sealBlock(this.#view, at, writeStart, (from, to) => this.#checksum(from, to, seed));

@@ -25,7 +25,7 @@ function start(): Subject {
 }
 
 describe('appends without a WAL', () => {
-  it('are acknowledged when their filling is committed and not before, at the offsets that it was given', async () => {
+  it('are acknowledged when their slot generation is committed and not before, at the offsets that it was given', async () => {
     const { durability, answers, append } = start();
     append(ORDERS, 7);
     append(CLICKS, 0);

@@ -1,4 +1,6 @@
-/** When a filling may be flushed: a burst has the disk to itself, and nobody waits for room longer than needed. */
+/**
+ * When a slot generation may be flushed: a burst has the disk to itself, and nobody waits for room longer than needed.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { before, test } from 'node:test';
@@ -18,7 +20,9 @@ const RECORD = '-'.repeat(40_000);
 
 before(loadChecksum);
 
-/** Appends so many records to a ring that takes three, and writes the first. `flushable` waits for its filling. */
+/**
+ * Appends so many records to a ring that takes three, and writes the first. `flushable` waits for its slot generation.
+ */
 async function filled(records: number): Promise<{ wal: SteppedWal; flushable: Promise<void> }> {
   const wal = await SteppedWal.open();
   append(wal, records);
@@ -38,7 +42,7 @@ function append(wal: SteppedWal, records: number): void {
   }
 }
 
-test('a filling is flushed after the burst that went on behind it is durable', async () => {
+test('a slot generation is flushed after the burst that went on behind it is durable', async () => {
   const { wal, flushable } = await filled(3);
   assert.equal(await stateOf(flushable), 'pending');
   assert.ok(wal.writer.step() > RECORD.length);
@@ -48,14 +52,14 @@ test('a filling is flushed after the burst that went on behind it is durable', a
   assert.equal(await stateOf(flushable), 'resolved');
 });
 
-test('a filling is flushed at once while an append waits for room', async () => {
+test('a slot generation is flushed at once while an append waits for room', async () => {
   const { wal, flushable } = await filled(4);
   assert.equal(await stateOf(flushable), 'resolved');
   await wal.flush();
   await wal.write();
 });
 
-test('a filling is flushed as soon as an append begins to wait for room', async () => {
+test('a slot generation is flushed as soon as an append begins to wait for room', async () => {
   const { wal, flushable } = await filled(3);
   assert.equal(await stateOf(flushable), 'pending');
   append(wal, 1);
@@ -65,7 +69,7 @@ test('a filling is flushed as soon as an append begins to wait for room', async 
   await wal.write();
 });
 
-test('a lane that fails in the middle of a burst takes nothing from a filling that is durable', async () => {
+test('a lane that fails in the middle of a burst takes nothing from a slot generation that is durable', async () => {
   const { wal, flushable } = await filled(3);
   assert.equal(await stateOf(flushable), 'pending');
   wal.lane.fail(new MillraceError('ERR_MILLRACE_WRITE_FAILED', 'the disk is gone'));

@@ -177,7 +177,7 @@ describe('a refused append', () => {
 describe('a full ring', () => {
   before(loadChecksum);
 
-  it('lets appends wait, and takes them in order once a filling is released', async () => {
+  it('lets appends wait, and takes them in order once a slot generation is released', async () => {
     const fileSystem = new SimulatedDisk({ directories: [DIRECTORY] });
     const wal = await SteppedWal.open({ fileSystem });
     const promises = await fillRing(wal, 10_000);

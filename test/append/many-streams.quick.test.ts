@@ -10,7 +10,7 @@ import { ringBytes } from '../../src/ring/geometry.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { newStream } from '../support/stream-state.ts';
 
-test('a filling ends with the tick in which it has very many streams, although its slot has room', async () => {
+test('a slot generation ends with the tick in which it has very many streams, although its slot has room', async () => {
   const geometry = { slots: 2, slotBytes: 16 * MIB };
   let sealed = 0;
   const lane = new Lane(

@@ -25,7 +25,7 @@ const group = fc.oneof(
 
 interface Ring {
   readonly geometry: RingGeometry;
-  /** Fillings that are freed, one by one, for what waits. */
+  /** Slot generations that are freed, one by one, for what waits. */
   readonly flushes: number;
 }
 

@@ -159,12 +159,12 @@ class KilledLane {
   }
 
   /** What is appended next must not lie among what is still to be flushed, and take no sequence a second time. */
-  #assertStart({ start, fillings, frames }: RecoveredLane): void {
+  #assertStart({ start, slotGenerations, frames }: RecoveredLane): void {
     const { geometry, flushed } = this.#input;
-    const oldest = fillings[0]?.slotSequence ?? start.slotSequence;
-    assert.ok(start.slotSequence > (fillings.at(-1)?.slotSequence ?? flushed.slotSequence));
+    const oldest = slotGenerations[0]?.slotSequence ?? start.slotSequence;
+    assert.ok(start.slotSequence > (slotGenerations.at(-1)?.slotSequence ?? flushed.slotSequence));
     assert.ok(start.slotSequence < oldest + 2 * geometry.slots, 'the lane goes on within reach');
-    assert.ok(start.blockSequence > flushed.blockSequence && start.blockSequence >= fillings.length);
+    assert.ok(start.blockSequence > flushed.blockSequence && start.blockSequence >= slotGenerations.length);
     for (const { slotSequence } of frames) assert.ok(slotSequence < start.slotSequence);
   }
 
@@ -179,10 +179,10 @@ class KilledLane {
 
   /** What recovery returns of the intact files, by block. */
   async #remember(): Promise<void> {
-    const { frames, fillings } = await this.#recover(false);
+    const { frames, slotGenerations } = await this.#recover(false);
     const { geometry } = this.#input;
     const blocks: (FoundBlock & { slotIndex: number })[] = [];
-    for (const { slotSequence, endPosition } of fillings) {
+    for (const { slotSequence, endPosition } of slotGenerations) {
       const slotIndex = slotIndexOf(geometry, slotSequence);
       for (const block of findBlocks(this.bytesOf(slotIndex), this.#input)) {
         if (block.slotSequence === slotSequence && block.position < endPosition) blocks.push({ ...block, slotIndex });
@@ -202,7 +202,7 @@ class KilledLane {
       this.#blocks.reduce((sum, block) => sum + block.frames.length, 0),
       frames.length,
     );
-    assert.ok(this.#blocks.length > 8 && fillings.length === 2, 'two fillings are in flight');
+    assert.ok(this.#blocks.length > 8 && slotGenerations.length === 2, 'two slot generations are in flight');
   }
 }
 

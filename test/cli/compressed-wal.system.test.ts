@@ -11,8 +11,8 @@ import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CliHost } from './cli-process.ts';
 import { flipByte } from './damage.ts';
 
-/** Of the golden store: the first filling that is not flushed, and the records of all those. */
-const FILLING = 3;
+/** Of the golden store: the first slot generation that is not flushed, and the records of all those. */
+const SLOT_GENERATION = 3;
 const UNFLUSHED = 28;
 
 type Block = FoundBlock & { readonly records: number; readonly frames: readonly { readonly streamId: number }[] };
@@ -32,7 +32,7 @@ function killedStore(t: TestContext): { store: string; slot: string } {
 
 async function blocksOf(slot: string): Promise<Block[]> {
   const { blocks } = JSON.parse(await host.succeed(['dump', slot, '--frames', '--json'])) as { blocks: Block[] };
-  return blocks.filter(({ slotSequence }) => slotSequence === FILLING);
+  return blocks.filter(({ slotSequence }) => slotSequence === SLOT_GENERATION);
 }
 
 suite('a WAL with compressed blocks', () => {

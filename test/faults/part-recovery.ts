@@ -123,17 +123,17 @@ class LogRecovery {
 
 /** All that a lane gives to whoever opens it. A block that was expanded has no checksum to stand for its frames. */
 function digestOfLane(
-  { start, released, fillings, frames, unusableFiles, report }: RecoveredLane,
+  { start, released, slotGenerations, frames, unusableFiles, report }: RecoveredLane,
   geometry: RingGeometry,
   ring: SharedArrayBuffer,
   clean: LaneStart | undefined,
 ): bigint {
   // Nothing goes by the words of the report.
   const { damages, lost, lostTruncations } = report;
-  const text = [geometry, clean, start, released, fillings, unusableFiles, damages, lost, lostTruncations];
+  const text = [geometry, clean, start, released, slotGenerations, unusableFiles, damages, lost, lostTruncations];
   const view = new DataView(ring);
   const parts: bigint[] = [...frames].map(({ at }) => BigInt(at));
-  for (const { slotSequence, endPosition } of fillings) {
+  for (const { slotSequence, endPosition } of slotGenerations) {
     const base = slotBase(geometry, slotSequence);
     for (let position = FIRST_BLOCK_POSITION; position < endPosition;) {
       const payloadBytes = payloadBytesAt(view, base + position);

@@ -53,7 +53,7 @@ function sources(chunks: readonly DecodedChunk[] = []): string {
 
 before(loadChecksum);
 
-test('pieces become chunks as they are, also of interleaved streams and of several fillings', async () => {
+test('pieces become chunks as they are, also of interleaved streams and of several slot generations', async () => {
   const lane = await open();
   block(lane, [1, 2, 1, 2, 1, 2, 1, 2]);
   lane.seal();
@@ -137,9 +137,9 @@ test('no piece is reused for a trimmed run or for a stream without compression',
   );
 });
 
-test('a filling that was written raw gets no pieces of the filling that had its slot before', async () => {
+test('a slot generation that was written raw gets no pieces of the slot generation that had its slot before', async () => {
   const lane = await open();
-  for (let filling = 0; filling < 2; filling += 1) {
+  for (let slotGeneration = 0; slotGeneration < 2; slotGeneration += 1) {
     block(lane, [1, 1, 1, 1]);
     const slot = lane.seal();
     lane.drain();

@@ -77,7 +77,7 @@ function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
 
 const run = { ...sampleRun(1, 0, 5), trackingSnapshot: false, localOffset: 0 } as FlushedRun;
 
-test('a filling whose reservation ended during its upload is written again under a fresh key', async () => {
+test('a slot generation whose reservation ended during its upload is written again under a fresh key', async () => {
   let sleeps = 1;
   const { scheduler, written, committed, failures } = await start([run], (_job, clock) => {
     if (sleeps-- > 0) clock.jump(clock.now() + HOUR);
@@ -126,7 +126,7 @@ test('slots are given free in the order of the log, each when its commit was ans
   scheduler.add(lane, [slot], Promise.resolve());
   scheduler.add(lane, [{ ...slot, slotSequence: 1, lastBlock: 1 }], Promise.resolve());
   await pass();
-  assert.deepEqual(asked, [], 'the younger filling is written first, and waits');
+  assert.deepEqual(asked, [], 'the younger slot generation is written first, and waits');
   written.open();
   await pass();
   assert.deepEqual([asked, committed], [[0], []]);
@@ -145,7 +145,7 @@ test('a conflict that says that somebody else has written stops the flush', asyn
   assert.equal(failures.length, 1);
 });
 
-test('a filling with nothing to keep outlasts a coordinator that is out of reach', async () => {
+test('a slot generation with nothing to keep outlasts a coordinator that is out of reach', async () => {
   const { scheduler, coordinator, failures } = await start([], () => undefined);
   const unavailable = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'out of reach');
   const advanceFlushed = coordinator.advanceFlushed.bind(coordinator);
@@ -171,7 +171,7 @@ test('a flush in a hurry waits no longer for a coordinator that is out of reach'
   await assert.rejects(scheduler.drain(), { code: 'ERR_MILLRACE_UNAVAILABLE' });
 });
 
-test('a filling whose worker ended is given to another one, under a fresh key, and not for ever', async () => {
+test('a slot generation whose worker ended is given to another one, under a fresh key, and not for ever', async () => {
   const ended = new MillraceError('ERR_MILLRACE_WORKER_DIED', 'gone', { details: { workerEnded: true } });
   for (const deaths of [1, 2, 3]) {
     let left = deaths;

@@ -1,4 +1,4 @@
-/** What the frames of a filling come to, held against a plain array that is appended to and cut. */
+/** What the frames of a slot generation come to, held against a plain array that is appended to and cut. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -76,7 +76,7 @@ function run(log: FrameLog, move: Step, ids: Map<string, number>): void {
   }
 }
 
-test('fillings settle to the records, the end and the epoch of a plain array, however often it is cut', async () => {
+test('slot generations settle to the records, the end and the epoch of a plain array, however often it is cut', async () => {
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const log = new FrameLog();
@@ -118,14 +118,14 @@ test('fillings settle to the records, the end and the epoch of a plain array, ho
   );
 });
 
-test('no tracking outlives its record: not in a filling, not behind a snapshot at any seal, not after a replay', async () => {
+test('no tracking outlives its record: not in a slot generation, not behind a snapshot at any seal, not after a replay', async () => {
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.array(fc.boolean(), { maxLength: 10 }), (steps, snapshots) => {
       const log = new FrameLog();
       const ids = new Map<string, number>();
       // What the log says frame by frame, as the writer follows it.
       const truth = new TrackingState();
-      // What a reader of segments finds: a snapshot or a delta for each filling.
+      // What a reader of segments finds: a snapshot or a delta for each slot generation.
       const found = new TrackingState();
       let seals = 0;
       const seal = (): void => {
@@ -137,7 +137,7 @@ test('no tracking outlives its record: not in a filling, not behind a snapshot a
         seals += 1;
         assert.deepEqual(new Map([...found.offsets].sort()), new Map([...truth.offsets].sort()));
         assert.deepEqual([...found.publishers], [...truth.publishers]);
-        // A crash before the commit is forgotten: the same filling is settled and applied again.
+        // A crash before the commit is forgotten: the same slot generation is settled and applied again.
         found.apply(settleFrames(log.view, positions).tracking);
         for (const [, { offset }] of found.publishers) assert.ok(offset < log.nextOffset);
         for (const [, offset] of found.offsets) assert.ok(offset < log.nextOffset);
@@ -162,7 +162,7 @@ test('a truncation right where the stream ends cuts no frame, and still raises t
   assert.equal(settled.nextOffset, 102);
 });
 
-test('several truncations in one filling count as the deepest, under the epoch of the last that reached so far', () => {
+test('several truncations in one slot generation count as the deepest, under the epoch of the last that reached so far', () => {
   const log = new FrameLog(100);
   log.truncate(50);
   log.append(['50', '51']);

@@ -115,10 +115,10 @@ async function slots(name: string, version: number, slotIndexes: readonly [numbe
   const names = slotIndexes.map((slot) => slotFileName(0, slot));
   const originals = names.map((file) => goldenFile('killed', join('wal', file), version));
   const recover = async (salvage: boolean): Promise<void> => {
-    const { fillings, frames } = await recoverLane({ ...input, salvage });
+    const { slotGenerations, frames } = await recoverLane({ ...input, salvage });
     atOnce(recoveredStreams(ring, frames));
     const view = new DataView(ring);
-    for (const slot of fillings) {
+    for (const slot of slotGenerations) {
       for (const { positions } of groupFrames(view, geometry, [slot])) settleFrames(view, positions);
     }
   };

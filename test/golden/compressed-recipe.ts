@@ -14,8 +14,8 @@ const START = 1_700_000_000_000;
 type Append = readonly [stream: Stream, bytes: number, noise: number];
 
 /**
- * Killed with two fillings in flight. The first has three compressed blocks in one write, a raw block, and three more
- * compressed ones. Flushed blocks lie in the gaps.
+ * Killed with two slot generations in flight. The first has three compressed blocks in one write, a raw block, and
+ * three more compressed ones. Flushed blocks lie in the gaps.
  */
 export async function makeCompressed(dir: string): Promise<void> {
   const disk = new SimulatedDisk();
@@ -38,7 +38,7 @@ export async function makeCompressed(dir: string): Promise<void> {
   };
   const interleaved = (count: number, bytes: number): Append[] =>
     Array.from({ length: count }, (_, index) => [index % 2 === 0 ? orders : plain, bytes, 10]);
-  for (let filling = 0; filling < WAL.slots; filling += 1) {
+  for (let slotGeneration = 0; slotGeneration < WAL.slots; slotGeneration += 1) {
     for (let block = 0; block < 12; block += 1) await write([[orders, 300, 0]]);
     await store.flush();
   }

@@ -87,7 +87,7 @@ suite('golden stores', () => {
   test('of version 3 have a raw block between writes of several compressed ones', async () => {
     await loadChecksum();
     const image = readBytes(join(goldenPath('killed', 3), 'wal', 'lane-000-slot-000.wal'));
-    const blocks = findBlocks(image, { ...readSlotHeader(viewOf(image)), flushedFilling: 2 });
+    const blocks = findBlocks(image, { ...readSlotHeader(viewOf(image)), flushedSlotGeneration: 2 });
     const kindOf = ({ stored, writeStart }: (typeof blocks)[number]): string =>
       stored === undefined ? 'raw' : stored.position === writeStart ? 'first' : 'packed';
     assert.deepEqual(blocks.map(kindOf), ['first', 'packed', 'packed', 'raw', 'first', 'packed', 'first']);

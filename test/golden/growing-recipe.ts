@@ -11,7 +11,7 @@ const DIRECTORY = '/store';
 const WAL = { slots: 3, slotBytes: 64 * 1024, flushInterval: 3_600_000, compression: 'never' } as const;
 const START = 1_700_000_000_000;
 
-/** Killed between the zeros and the header of the second file, with two fillings in flight. */
+/** Killed between the zeros and the header of the second file, with two slot generations in flight. */
 export async function makeGrowing(dir: string): Promise<void> {
   const disk = new SimulatedDisk();
   const environment = new SimulatedEnvironment({ fileSystem: disk });

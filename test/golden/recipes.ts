@@ -89,15 +89,18 @@ async function makeClean(dir: string): Promise<void> {
   await opened(dir, {}, fillSegments);
 }
 
-/** As `clean`, and then the ring goes around, records are in flight in two fillings, and the process is killed. */
+/**
+ * As `clean`, and then the ring goes around, records are in flight in two slot generations, and the process is killed.
+ */
 async function makeKilled(dir: string, scratch: string): Promise<void> {
   await opened(scratch, {}, async (store) => {
     await fillSegments(store);
     const orders = await store.stream('orders');
     const plain = await store.stream('plain');
-    // Fillings whose remains lie behind the blocks in flight.
-    for (let filling = 0; filling < 3; filling += 1) {
-      for (let index = 0; index < 12; index += 1) await plain.append(`stale ${filling} ${index}`, { timestamp: START });
+    // Slot generations whose remains lie behind the blocks in flight.
+    for (let slotGeneration = 0; slotGeneration < 3; slotGeneration += 1) {
+      for (let index = 0; index < 12; index += 1)
+        await plain.append(`stale ${slotGeneration} ${index}`, { timestamp: START });
       await store.flush();
     }
     // Killed before the flush of what follows was committed: the manifest and the objects are those of now.

@@ -91,8 +91,8 @@ function checkLoss({ worker, job, end }: Death, { errors, append, merge, close }
     assert.deepEqual([append, merge, close], [DIED, merge, 'closed']);
     return;
   }
-  // A filling is flushed again, by another worker and under another name; a merge says that it failed, for repetition.
-  // An error thrown between two steps of a merge may come when its last one is done.
+  // A slot generation is flushed again, by another worker and under another name; a merge says that it failed, for
+  // repetition. An error thrown between two steps of a merge may come when its last one is done.
   if (job === 'flush' || (end === 'throw' && errors.length === 0)) assert.deepEqual(errors, []);
   else assert.deepEqual(errors, [DIED]);
   assert.deepEqual([append, merge, close], ['appended', 'merged', 'closed']);

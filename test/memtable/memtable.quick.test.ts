@@ -19,10 +19,11 @@ type Step =
   | { readonly do: 'append'; readonly streamId: number; readonly bytes: number; readonly timestamp: number }
   | { readonly do: 'close' | 'write' | 'seal' | 'flush' };
 
-/** An empty memtable of a lane that has sealed two fillings. */
-async function inThirdFilling() {
+/** An empty memtable of a lane that has sealed two slot generations. */
+async function inThirdSlotGeneration() {
   const { memtable, producer } = await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] }));
-  for (let filling = 0; filling < 2; filling += 1) producer.positions.endFilling(SMALL_RING.slotBytes);
+  for (let slotGeneration = 0; slotGeneration < 2; slotGeneration += 1)
+    producer.positions.endSlotGeneration(SMALL_RING.slotBytes);
   return { memtable, logPosition: producer.positions.of.bind(producer.positions) };
 }
 
@@ -136,7 +137,7 @@ const steps = fc.array(
 describe('a memtable', () => {
   before(loadChecksum);
 
-  it('answers as arrays of records would, while blocks become durable and fillings are flushed', async () => {
+  it('answers as arrays of records would, while blocks become durable and slot generations are flushed', async () => {
     await fc.assert(
       fc.property(steps, async (history) => {
         const model = new Model(await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] })));
@@ -169,9 +170,9 @@ describe('a memtable', () => {
     lane.seal();
     lane.memtable.dropThrough(0);
     lane.producer.release(0);
-    for (let filling = 1; filling <= SMALL_RING.slots; filling += 1) {
+    for (let slotGeneration = 1; slotGeneration <= SMALL_RING.slots; slotGeneration += 1) {
       lane.batch(1, 'x'.repeat(1000));
-      if (filling < SMALL_RING.slots) lane.seal();
+      if (slotGeneration < SMALL_RING.slots) lane.seal();
     }
     assert.deepEqual(bytes, before);
   });
@@ -189,8 +190,8 @@ describe('a memtable', () => {
     assert.equal(lane.memtable.streamCount, 0);
   });
 
-  it('keeps what a stream appends after a truncation took all it had, while older fillings are flushed', async () => {
-    const { memtable, logPosition } = await inThirdFilling();
+  it('keeps what a stream appends after a truncation took all it had, while older slot generations are flushed', async () => {
+    const { memtable, logPosition } = await inThirdSlotGeneration();
     memtable.add(1, 0, logPosition(0, 4_096));
     memtable.add(1, 1, logPosition(1, 4_096));
     memtable.truncate(1, 0, logPosition(1, 8_192));
@@ -203,7 +204,7 @@ describe('a memtable', () => {
   });
 
   it('ends where a truncation says, and knows of it until the last one of the stream is flushed', async () => {
-    const { memtable, logPosition } = await inThirdFilling();
+    const { memtable, logPosition } = await inThirdSlotGeneration();
     assert.equal(memtable.hasTruncations(), false);
     memtable.truncate(1, 2, logPosition(0, 4_096));
     memtable.truncate(1, 1, logPosition(1, 4_096));

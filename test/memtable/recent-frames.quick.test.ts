@@ -9,10 +9,10 @@ import { SMALL_RING } from '../support/stepped-lane.ts';
 
 const STREAMS = 7;
 
-/** Frames of one record each, round-robin, in the first filling. */
+/** Frames of one record each, round-robin, in the first slot generation. */
 function filled(frames: number): Memtable {
   const positions = new LogPositions(SMALL_RING, 0);
-  positions.endFilling(SMALL_RING.slotBytes);
+  positions.endSlotGeneration(SMALL_RING.slotBytes);
   const memtable = new Memtable(allocateRing(SMALL_RING), positions);
   for (let frame = 0; frame < frames; frame += 1) {
     memtable.add(1 + (frame % STREAMS), Math.floor(frame / STREAMS), frame);
@@ -42,10 +42,10 @@ it('frames that were never looked up do not return after they are dropped', () =
   assert.equal(deleted.firstOffset(1), undefined);
 });
 
-it('a filling of many streams is gone at once, and its sweep leaves later frames alone', async () => {
+it('a slot generation of many streams is gone at once, and its sweep leaves later frames alone', async () => {
   const streams = 30_000;
   const positions = new LogPositions(SMALL_RING, 0);
-  positions.endFilling(SMALL_RING.slotBytes);
+  positions.endSlotGeneration(SMALL_RING.slotBytes);
   const memtable = new Memtable(allocateRing(SMALL_RING), positions);
   for (let streamId = 1; streamId <= streams; streamId += 1) memtable.add(streamId, 0, 0);
   memtable.add(streams, 1, positions.of(1, 0));

@@ -4,7 +4,7 @@ import * as fc from 'fast-check';
 import { StreamIndex } from '../../src/memtable/stream-index.ts';
 import { anyShare } from '../support/any-share.ts';
 
-/** Of fillings that are all of one size. */
+/** Of slot generations that are all of one size. */
 const logPosition = (slotSequence: number, position: number): number => slotSequence * 2 ** 20 + position;
 
 interface Frame {
@@ -12,7 +12,7 @@ interface Frame {
   readonly position: number;
 }
 
-/** An index of `count` frames of three records each, `perSlot` in a filling. */
+/** An index of `count` frames of three records each, `perSlot` in a slot generation. */
 function indexOf(count: number, perSlot: number): { index: StreamIndex; frames: Frame[] } {
   const index = new StreamIndex(1);
   const frames = Array.from({ length: count }, (_, frame) => ({

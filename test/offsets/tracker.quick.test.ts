@@ -162,7 +162,7 @@ test('a snapshot is due once what came since the last one outweighs it', async (
   assert.equal(tracker.stats().snapshots, 1);
 });
 
-test('however little each filling adds, a snapshot comes before opening would have to read too many runs', async () => {
+test('however little each slot generation adds, a snapshot comes before opening would have to read too many runs', async () => {
   const { tracker } = new SimulatedTracker();
   for (let index = 0; index < 10_000; index += 1) await tracker.store(`consumer ${index}`, index, false);
   await tracker.store('consumer 3', 1, true);
@@ -170,12 +170,12 @@ test('however little each filling adds, a snapshot comes before opening would ha
   assert.equal(tracker.takeSnapshot(), undefined);
   await tracker.store('consumer 3', 3, true);
   assert.notEqual(tracker.takeSnapshot(), undefined);
-  let fillings = 0;
+  let slotGenerations = 0;
   do {
-    await tracker.store('consumer 3', fillings, true);
-    fillings += 1;
+    await tracker.store('consumer 3', slotGenerations, true);
+    slotGenerations += 1;
   } while (tracker.takeSnapshot() === undefined);
-  assert.equal(fillings, TRACKING_RUNS_MAX);
+  assert.equal(slotGenerations, TRACKING_RUNS_MAX);
 });
 
 test('a snapshot that sets trimmed records free is due at once, empty or not', async () => {

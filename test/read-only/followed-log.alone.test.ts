@@ -467,7 +467,7 @@ test('a reader frees each slot when it is flushed, and the rest when it closes',
   assert.deepEqual(new Set([...copies].map(({ byteLength }) => byteLength)), new Set([0]));
 });
 
-test('a copy that served an earlier filling shows only the records of its own', async (t) => {
+test('a copy that served an earlier slot generation shows only the records of its own', async (t) => {
   const { writer, stream, poll, seen, warnings } = await start(t, { slotBytes: 4 * MIB });
   for (const [round, count] of [200, 120, 1, 150, 2].entries()) {
     const values = numbered(count, `${round}`.repeat(10_000));

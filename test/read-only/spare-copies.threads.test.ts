@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MIB } from '../../src/limits/limits.ts';
 import { IDLE_POLLS_MAX, SpareCopies } from '../../src/read-only/wal/spare-copies.ts';
 
-test('the copy of a busy filling serves the next one, and is freed after a second without one', () => {
+test('the copy of a busy slot generation serves the next one, and is freed after a second without one', () => {
   const spares = new SpareCopies(2 * MIB);
   const [first, second] = [spares.take(), spares.take()];
   spares.giveBack(first, MIB);
@@ -17,7 +17,7 @@ test('the copy of a busy filling serves the next one, and is freed after a secon
   assert.deepEqual([second.length, spares.take().length], [0, 2 * MIB]);
 });
 
-test('the copy of a small filling is freed at once', () => {
+test('the copy of a small slot generation is freed at once', () => {
   const spares = new SpareCopies(2 * MIB);
   const copy = spares.take();
   spares.giveBack(copy, MIB - 1);

@@ -33,7 +33,7 @@ test('coalesced entries say the same on top of anything, and repeated they say i
   );
 });
 
-test('entries of a filling that are applied twice, as after a crash, change nothing the second time', async () => {
+test('entries of a slot generation that are applied twice, as after a crash, change nothing the second time', async () => {
   await fc.assert(
     fc.property(entries, entries, (before, delta) => {
       const once = stateOf(before, coalesce(delta));

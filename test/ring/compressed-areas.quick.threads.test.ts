@@ -10,7 +10,7 @@ import { LaneWords } from '../../src/ring/lane-words.ts';
 
 const GEOMETRY = { slots: 3, slotBytes: 64 * 1024 };
 
-test('a filling keeps its area until its flush is committed, and the next owner finds it empty', async () => {
+test('a slot generation keeps its area until its flush is committed, and the next owner finds it empty', async () => {
   await fc.assert(
     fc.property(fc.array(fc.constantFrom('take', 'take', 'skip', 'release'), { maxLength: 40 }), (steps) => {
       const ring = new SharedArrayBuffer(ringBytes(GEOMETRY, true));
@@ -28,18 +28,18 @@ test('a filling keeps its area until its flush is committed, and the next owner 
           if (area !== undefined) owners[free] = next;
         }
         if (step !== 'release') next += 1;
-        for (let filling = flushed + 1; filling < next; filling += 1) {
-          const index = owners.indexOf(filling);
+        for (let slotGeneration = flushed + 1; slotGeneration < next; slotGeneration += 1) {
+          const index = owners.indexOf(slotGeneration);
           const start = ringBytes(GEOMETRY, false) + index * GEOMETRY.slotBytes;
           const expected = {
             index,
             start,
-            end: start + filling + 1,
+            end: start + slotGeneration + 1,
             limit: start + GEOMETRY.slotBytes,
-            reusedBytes: filling,
+            reusedBytes: slotGeneration,
           };
-          assert.deepEqual(reader.of(filling), index < 0 ? undefined : expected);
-          if (index >= 0) assert.deepEqual(areas.take(filling), expected);
+          assert.deepEqual(reader.of(slotGeneration), index < 0 ? undefined : expected);
+          if (index >= 0) assert.deepEqual(areas.take(slotGeneration), expected);
         }
       }
     }),

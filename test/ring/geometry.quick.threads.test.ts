@@ -27,7 +27,7 @@ describe('the geometry of a ring', () => {
     assert.equal(ring.byteLength, CONTROL_BYTES + 3 * GEOMETRY.slotBytes);
   });
 
-  it('puts filling n + K where filling n was', () => {
+  it('puts slot generation n + K where slot generation n was', () => {
     for (const sequence of [0, 1, 5, 2 ** 32 + 1, 2 ** 40]) {
       assert.equal(slotIndexOf(GEOMETRY, sequence + 3), slotIndexOf(GEOMETRY, sequence));
       assert.equal(slotBase(GEOMETRY, sequence + 3), slotBase(GEOMETRY, sequence));

@@ -42,17 +42,17 @@ describe('the shared words of a lane', () => {
     }
   });
 
-  it('tell the end of a filling from the ends of older and younger ones', () => {
-    for (const filling of [0, 1, 2 ** 14 - 1, 2 ** 14, 2 ** 32 + 3, 2 ** 40]) {
+  it('tell the end of a slot generation from the ends of older and younger ones', () => {
+    for (const slotGeneration of [0, 1, 2 ** 14 - 1, 2 ** 14, 2 ** 32 + 3, 2 ** 40]) {
       words = new LaneWords(allocateRing({ slots: 2, slotBytes: 64 * 1024 }));
-      assert.equal(words.slotEnd(1, filling), NOT_ENDED);
-      words.publishSlotEnd(1, filling, 5 * PAGE_BYTES);
-      assert.equal(words.slotEnd(1, filling), 5 * PAGE_BYTES);
-      assert.equal(words.slotEnd(1, filling + 2), NOT_ENDED, 'the slot is being filled again');
-      words.publishSlotEnd(1, filling + 2, 7 * PAGE_BYTES);
-      assert.equal(words.slotEnd(1, filling), RECYCLED);
-      assert.equal(words.slotEnd(1, filling + 2), 7 * PAGE_BYTES);
-      assert.equal(words.slotEnd(0, filling), NOT_ENDED);
+      assert.equal(words.slotEnd(1, slotGeneration), NOT_ENDED);
+      words.publishSlotEnd(1, slotGeneration, 5 * PAGE_BYTES);
+      assert.equal(words.slotEnd(1, slotGeneration), 5 * PAGE_BYTES);
+      assert.equal(words.slotEnd(1, slotGeneration + 2), NOT_ENDED, 'the slot is being filled again');
+      words.publishSlotEnd(1, slotGeneration + 2, 7 * PAGE_BYTES);
+      assert.equal(words.slotEnd(1, slotGeneration), RECYCLED);
+      assert.equal(words.slotEnd(1, slotGeneration + 2), 7 * PAGE_BYTES);
+      assert.equal(words.slotEnd(0, slotGeneration), NOT_ENDED);
     }
   });
 

@@ -19,17 +19,17 @@ describe('log positions', () => {
     await fc.assert(
       fc.property(fc.integer({ min: slots, max: 2 ** 45 }), ends, (first, lengths) => {
         const positions = new LogPositions(SMALL_RING, first);
-        for (const length of lengths) positions.endFilling(length);
+        for (const length of lengths) positions.endSlotGeneration(length);
         const current = first + lengths.length;
         const used = lengths.reduce((sum, length) => sum + length, 0);
         assert.equal(positions.of(current, 0), used);
         let previous = -Infinity;
-        for (let filling = current - slots; filling <= current; filling += 1) {
-          for (const at of [PAGE_BYTES, (lengths[filling - first] ?? slotBytes) - 1]) {
-            const log = positions.of(filling, at);
+        for (let slotGeneration = current - slots; slotGeneration <= current; slotGeneration += 1) {
+          for (const at of [PAGE_BYTES, (lengths[slotGeneration - first] ?? slotBytes) - 1]) {
+            const log = positions.of(slotGeneration, at);
             assert.ok(log > previous);
-            assert.equal(positions.slotOf(log), filling);
-            assert.equal(positions.inRing(log), slotBase(SMALL_RING, filling) + at);
+            assert.equal(positions.slotOf(log), slotGeneration);
+            assert.equal(positions.inRing(log), slotBase(SMALL_RING, slotGeneration) + at);
             previous = log;
           }
         }
@@ -37,12 +37,12 @@ describe('log positions', () => {
     );
   });
 
-  it('do not exist for a filling that has not begun', () => {
+  it('do not exist for a slot generation that has not begun', () => {
     assert.throws(() => new LogPositions(SMALL_RING, 4).of(5, 0), /before it begins/);
   });
 
   for (const power of [27, 32, 40]) {
-    it(`find every unflushed record of a lane that has had 2^${power} fillings`, async () => {
+    it(`find every unflushed record of a lane that has had 2^${power} slot generations`, async () => {
       const flushed = { slotSequence: 2 ** power, blockSequence: 2 ** power };
       const lane = await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] }), { flushed });
       const values = Array.from({ length: 12 }, (_, index) => 'v'.repeat(3 + 4 * index));

@@ -121,7 +121,7 @@ describe('a ring producer', () => {
     );
   });
 
-  it('is full until the oldest filling is released, and loses nothing meanwhile', () => {
+  it('is full until the oldest slot generation is released, and loses nothing meanwhile', () => {
     const ring = makeRing();
     assert.ok(write(ring, SMALL_MAX, 1));
     assert.ok(write(ring, SMALL_MAX, 2));
@@ -148,7 +148,7 @@ describe('a ring producer', () => {
     assert.throws(() => ring.producer.release(0), { name: 'AssertionError' });
   });
 
-  it('seals nothing when the filling holds nothing', () => {
+  it('seals nothing when the slot generation holds nothing', () => {
     const ring = makeRing();
     assert.equal(ring.producer.sealSlot(), undefined);
     ring.producer.reserve(8);

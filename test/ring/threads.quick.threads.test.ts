@@ -24,7 +24,7 @@ interface Stress {
 async function run({ geometry, count, largest, pauseEvery, seed }: Stress): Promise<unknown> {
   const ring = allocateRing(geometry);
   const doorbell = allocateDoorbell();
-  // Both counters wrap on the way: block sequences at 2^32, the low bits of fillings at 2^14.
+  // Both counters wrap on the way: block sequences at 2^32, the low bits of slot generations at 2^14.
   const start = { slotSequence: 2 ** 14 - 2, blockSequence: 2 ** 32 - 20 };
   const sealed: SealedSlot[] = [];
   const identity = { lane: 0, storeId: STORE_ID };
@@ -71,7 +71,7 @@ async function run({ geometry, count, largest, pauseEvery, seed }: Stress): Prom
 }
 
 describe('a ring between two threads', () => {
-  it('carries every byte in order around many fillings, and across the wrap of its counters', async () => {
+  it('carries every byte in order around many slot generations, and across the wrap of its counters', async () => {
     const geometry = { slots: 3, slotBytes: 64 * 1024 };
     assert.equal(await run({ geometry, count: 60_000, largest: 800, pauseEvery: 0, seed: 1 }), undefined);
   });

@@ -5,7 +5,7 @@ import { coded, numbered, StoreFolder, texts } from '../support/test-store.ts';
 import { unreachable } from '../support/unreachable-object-store.ts';
 
 for (const sealed of [false, true]) {
-  test(`closing waits for no object store, ${sealed ? 'a sealed filling' : 'an open filling'} stays in the WAL`, async (t) => {
+  test(`closing waits for no object store, ${sealed ? 'a sealed slot generation' : 'an open slot generation'} stays in the WAL`, async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open({ objects: unreachable });
     const stream = await store.stream('a');

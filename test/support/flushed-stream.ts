@@ -1,4 +1,6 @@
-/** A stream whose fillings are flushed by hand: the flush's run writer, objects in memory, and a coordinator. */
+/**
+ * A stream whose slot generations are flushed by hand: the flush's run writer, objects in memory, and a coordinator.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { ManualClock } from '../../src/base/clock.ts';

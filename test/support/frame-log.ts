@@ -1,4 +1,7 @@
-/** Frames of one stream behind each other, as a filling of the ring holds them, with the truth about them beside. */
+/**
+ * Frames of one stream behind each other, as a slot generation of the ring holds them, with the truth about them
+ * beside.
+ */
 import { FRAME_HEADER_BYTES, FRAME_KIND, type FrameKind } from '../../src/record/frame-format.ts';
 import { finishFrame, frameContentStart, FrameMemory, writeRecord } from '../../src/record/frame-writer.ts';
 import {
@@ -44,7 +47,7 @@ export class FrameLog {
     return this.memory.bytes;
   }
 
-  /** Begins another filling: its frames have positions of their own. */
+  /** Begins another slot generation: its frames have positions of their own. */
   seal(): number[] {
     return this.positions.splice(0);
   }

@@ -16,7 +16,7 @@ export const EXAMPLE: { readonly lane: number; readonly storeId: Uint8Array; rea
   geometry: { slots: 2, slotBytes: 65_536 },
 };
 
-/** Filling 5 with one block, number 9, as the engine writes it. */
+/** Slot generation 5 with one block, number 9, as the engine writes it. */
 export async function exampleSlot(): Promise<Uint8Array> {
   const { lane, storeId, geometry } = EXAMPLE;
   const disk = new SimulatedDisk({ directories: [DIRECTORY] });

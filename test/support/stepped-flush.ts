@@ -1,4 +1,4 @@
-/** Flushes the fillings of a stepped lane with the real job, and reads the segment back. */
+/** Flushes the slot generations of a stepped lane with the real job, and reads the segment back. */
 import assert from 'node:assert/strict';
 import { type FlushJob, runFlushJob } from '../../src/flush/flush-job.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';

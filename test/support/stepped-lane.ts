@@ -242,7 +242,7 @@ export class SteppedLane {
     while (this.write() > 0);
   }
 
-  /** Frees a filling and its area, as the commit of its flush does. */
+  /** Frees a slot generation and its area, as the commit of its flush does. */
   release({ slotSequence }: SealedSlot): void {
     this.areas.release(slotSequence);
     this.producer.release(slotSequence);
@@ -250,7 +250,7 @@ export class SteppedLane {
 
   seal(): SealedSlot {
     const slot = this.producer.sealSlot();
-    if (slot === undefined) throw new Error('the filling holds nothing');
+    if (slot === undefined) throw new Error('the slot generation holds nothing');
     return slot;
   }
 }
@@ -265,7 +265,7 @@ export function pagesOf(pages: number, letter: string): string {
   return letter.repeat((pages - 1) * PAGE_BYTES + 1000);
 }
 
-/** Path of the slot file that holds a filling. */
-export function pathOfFilling(slotSequence: number, geometry: RingGeometry = SMALL_RING): string {
+/** Path of the slot file that holds a slot generation. */
+export function pathOfSlotGeneration(slotSequence: number, geometry: RingGeometry = SMALL_RING): string {
   return slotPath(slotIndexOf(geometry, slotSequence));
 }

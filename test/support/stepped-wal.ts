@@ -103,7 +103,7 @@ export class SteppedWal {
     await this.turn();
   }
 
-  /** Writes, then frees the oldest sealed filling. */
+  /** Writes, then frees the oldest sealed slot generation. */
   async flush(): Promise<void> {
     await this.write();
     const slot = this.sealed.shift();

@@ -19,11 +19,11 @@ function offset(reference: string, value: number): TrackingEntry {
   return { type: TRACKING_ENTRY.offset, reference, offset: value };
 }
 
-/** The log's fillings as recovery finds them; segments hold nothing. */
-function recovered(log: FrameLog, fillings: readonly (readonly number[])[]): [SharedArrayBuffer, RecoveredLane] {
+/** The log's slot generations as recovery finds them; segments hold nothing. */
+function recovered(log: FrameLog, slotGenerations: readonly (readonly number[])[]): [SharedArrayBuffer, RecoveredLane] {
   const ring = new SharedArrayBuffer(log.bytes.length);
   new Uint8Array(ring).set(log.bytes);
-  const frames = fillings.flatMap((positions, slotSequence) =>
+  const frames = slotGenerations.flatMap((positions, slotSequence) =>
     positions.map((at): RecoveredFrame => ({ header: readFrameHeader(log.view, at), slotSequence, at })),
   );
   return [ring, { frames } as unknown as RecoveredLane];
@@ -38,7 +38,7 @@ function sources(findTrackingRuns: Coordinator['findTrackingRuns']): Parameters<
   };
 }
 
-test('a snapshot says what the log did up to the end of its filling, and nothing that comes later', async () => {
+test('a snapshot says what the log did up to the end of its slot generation, and nothing that comes later', async () => {
   const log = new FrameLog();
   log.append(['0', '1', '2']);
   log.track([offset('stays', 0), offset('beyond', 2)]);

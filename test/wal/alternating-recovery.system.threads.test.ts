@@ -16,7 +16,7 @@ import {
   DIRECTORY,
   type LaneSettings,
   NOTHING_FLUSHED,
-  pathOfFilling,
+  pathOfSlotGeneration,
   recover,
   recoveredText,
   SteppedLane,
@@ -31,11 +31,11 @@ const WRITES_PER_LIFE = 50;
 
 /** One lane over several lives, each of which ends with a power loss in a write. */
 class History {
-  /** Of each flushed filling, a letter for each block in its file: `r` is raw, `c` compressed. */
-  readonly fillings: string[] = [];
+  /** Of each flushed slot generation, a letter for each block in its file: `r` is raw, `c` compressed. */
+  readonly slotGenerations: string[] = [];
   /** Power losses that took a block of the write under way. */
   readonly torn = { raw: 0, compressed: 0 };
-  /** Bytes of fillings with both kinds of block that their flush could reuse. */
+  /** Bytes of slot generations with both kinds of block that their flush could reuse. */
   reusedBytes = 0;
   readonly #random: SeededRandom;
   readonly #streams: number;
@@ -52,7 +52,7 @@ class History {
   async live(): Promise<void> {
     const lane = await SteppedLane.open(this.#disk, { ...this.#settings(), compression: 'auto' });
     this.#records = this.#records.filter(({ block }) => block < lane.recovered.start.blockSequence);
-    lane.sealed.push(...lane.recovered.fillings);
+    lane.sealed.push(...lane.recovered.slotGenerations);
     let torn: SimulatedDisk | undefined;
     for (let writes = 0; writes < WRITES_PER_LIFE || torn === undefined;) {
       for (let left = this.#random.below(4); left > 0; left -= 1) this.#block(lane);
@@ -102,7 +102,7 @@ class History {
     return torn;
   }
 
-  /** Flushes the fillings that are durable. One of them waits while the ring has room. */
+  /** Flushes the slot generations that are durable. One of them waits while the ring has room. */
   async #flush(lane: SteppedLane): Promise<void> {
     if (lane.sealed.length < 2) return;
     const slots = lane.sealed.filter(({ lastBlock }) => lastBlock < durableBlocks(lane));
@@ -112,7 +112,7 @@ class History {
     assert.deepEqual(await flushedText(lane.ring, slots), expected);
     for (const slot of lane.sealed.splice(0, slots.length)) {
       const kinds = this.#kinds(slot);
-      this.fillings.push(kinds);
+      this.slotGenerations.push(kinds);
       if (kinds.includes('r')) this.reusedBytes += lane.areas.of(slot.slotSequence)?.reusedBytes ?? 0;
       lane.release(slot);
     }
@@ -120,7 +120,7 @@ class History {
   }
 
   #kinds({ slotSequence, lastBlock }: SealedSlot): string {
-    const file = this.#disk.copy().contentOf(pathOfFilling(slotSequence, geometry));
+    const file = this.#disk.copy().contentOf(pathOfSlotGeneration(slotSequence, geometry));
     return findBlocks(file, { lane: 0, storeId: STORE_ID })
       .filter((block) => block.slotSequence === slotSequence && block.blockSequence <= lastBlock)
       .map(({ stored }) => (stored === undefined ? 'r' : 'c'))
@@ -176,11 +176,11 @@ for (const [name, streams, direct] of [
     const history = new History(random, streams, direct);
     for (let life = 0; life < LIVES; life += 1) await history.live();
 
-    const log = history.fillings.join(' ');
-    assert.match(log, /(r+c+){3}/, 'a filling switches both ways several times');
+    const log = history.slotGenerations.join(' ');
+    assert.match(log, /(r+c+){3}/, 'a slot generation switches both ways several times');
     for (const border of ['r r', 'r c', 'c r', 'c c']) assert.ok(log.includes(border), `no ${border} in ${log}`);
-    assert.ok(history.fillings.length > 3 * geometry.slots, 'later rounds of the ring meet stale blocks');
+    assert.ok(history.slotGenerations.length > 3 * geometry.slots, 'later rounds of the ring meet stale blocks');
     assert.ok(history.torn.raw >= 10 && history.torn.compressed >= 10, 'writes of both kinds were torn');
-    assert.ok(history.reusedBytes > 0, 'mixed fillings had pieces for their flush');
+    assert.ok(history.reusedBytes > 0, 'mixed slot generations had pieces for their flush');
   });
 }

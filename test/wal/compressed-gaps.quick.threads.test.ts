@@ -45,7 +45,7 @@ class Rounds {
     this.lane.batch(1, ...values);
   }
 
-  /** Seals the filling, and flushes the one before it. */
+  /** Seals the slot generation, and flushes the one before it. */
   turn(): void {
     this.lane.seal();
     const slot = this.lane.sealed.at(-2);
@@ -58,7 +58,7 @@ class Rounds {
     return this.lane.writer.erase([{ ...IDENTITY, geometry, flushed: this.flushed }]);
   }
 
-  /** Blocks of flushed fillings that hold records. */
+  /** Blocks of flushed slot generations that hold records. */
   stale(slotIndex: number, flushed: LaneStart = this.flushed): number {
     const blocks = findBlocks(this.disk.contentOf(slotPath(slotIndex)), IDENTITY);
     return blocks.filter((block) => block.slotSequence <= flushed.slotSequence && block.payloadBytes > 0).length;
@@ -72,8 +72,8 @@ class Rounds {
   }
 }
 
-/** Fillings of writes of blocks, by their pages; a filling fits its slot. */
-const fillings = fc.array(
+/** Slot generations of writes of blocks, by their pages; a slot generation fits its slot. */
+const slotGenerations = fc.array(
   fc.array(fc.oneof(fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 1, maxLength: 2 }), fc.constant([3])), {
     minLength: 1,
     maxLength: 3,
@@ -86,7 +86,7 @@ before(loadChecksum);
 test('stale blocks between compressed writes never return, over several rounds of the ring', async () => {
   let stale = 0;
   await fc.assert(
-    fc.property(fillings, async (history) => {
+    fc.property(slotGenerations, async (history) => {
       const rounds = await Rounds.open();
       for (const writes of history) {
         for (const pages of writes) rounds.write(...pages);
@@ -102,7 +102,7 @@ test('stale blocks between compressed writes never return, over several rounds o
 
 test('erasure removes the stale blocks between compressed writes, and an outdated manifest is refused', async () => {
   const rounds = await Rounds.open();
-  for (let filling = 0; filling < 2; filling += 1) {
+  for (let slotGeneration = 0; slotGeneration < 2; slotGeneration += 1) {
     rounds.write(...new Array<number>(15).fill(1));
     rounds.turn();
   }
@@ -116,7 +116,7 @@ test('erasure removes the stale blocks between compressed writes, and an outdate
 
 test('an erasure between writes takes nothing that is needed, and leaves nothing that was flushed', async () => {
   await fc.assert(
-    fc.property(fillings, fc.iterator(fc.nat(3), { minLength: Infinity }), async (history, strides) => {
+    fc.property(slotGenerations, fc.iterator(fc.nat(3), { minLength: Infinity }), async (history, strides) => {
       const rounds = await Rounds.open();
       let running: { steps: Iterator<void, void>; flushed: LaneStart } | undefined;
       for (const writes of history) {

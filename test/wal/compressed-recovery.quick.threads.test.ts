@@ -126,7 +126,11 @@ describe('a salvage of compressed blocks', () => {
         const lane = await SteppedLane.open(disk, { salvage: true, compression: 'always' });
         assert.deepEqual(lane.recovered.unusableFiles, rebuilds ? [0] : []);
         assert.deepEqual(recoveredText(lane.ring, lane.recovered).get(1), kept);
-        const chunks = await flushedChunks({ ring: lane.ring, geometry: SMALL_RING, slots: lane.recovered.fillings });
+        const chunks = await flushedChunks({
+          ring: lane.ring,
+          geometry: SMALL_RING,
+          slots: lane.recovered.slotGenerations,
+        });
         assert.deepEqual(
           chunks.get(1)?.map(({ header }) => [header.offsetSpan, header.recordCount]),
           [[4, kept.length]],

@@ -93,7 +93,7 @@ test('compressed blocks bring back every frame of every stream in order, and flu
       lane.producer.sealSlot();
       lane.drain();
       const { recovered, ring } = await recover(disk, { geometry });
-      assert.deepEqual(recovered.fillings, lane.sealed);
+      assert.deepEqual(recovered.slotGenerations, lane.sealed);
       assert.deepEqual(framesOf(ring, lane.sealed), framesOf(lane.ring, lane.sealed));
       assert.deepEqual(await segmentOf(lane.ring, lane.sealed), await segmentOf(ring, lane.sealed));
       compressed += compressionStats(lane.compression).blocks;

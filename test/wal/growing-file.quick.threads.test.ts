@@ -168,7 +168,7 @@ test('blocks behind the size in an outdated header are recovered, and preallocat
   disk.put(slotPath(1), content);
   const { ring, recovered } = await recover(disk, { geometry });
   const place = { fileSystem: disk, directory: DIRECTORY, storeId: STORE_ID, lane: 0 };
-  preallocate(place, { ring, geometry }, recovered.fillings);
+  preallocate(place, { ring, geometry }, recovered.slotGenerations);
   for (let slot = 0; slot < geometry.slots; slot += 1) {
     assert.deepEqual([headerOf(disk, slot).fileBytes, sizeOf(disk, slot)], [geometry.slotBytes, geometry.slotBytes]);
   }
@@ -181,10 +181,10 @@ test('preallocation does not write to files that have their full size', async ()
   const { ring, recovered } = await recover(disk, { geometry });
   disk.onStep = ({ operation, path }) => assert.fail(`${operation} of ${path}`);
   const place = { fileSystem: disk, directory: DIRECTORY, storeId: STORE_ID, lane: 0 };
-  preallocate(place, { ring, geometry }, recovered.fillings);
+  preallocate(place, { ring, geometry }, recovered.slotGenerations);
 });
 
-test('preallocation after a salvage that gave up the end of a filling fills the file', async () => {
+test('preallocation after a salvage that gave up the end of a slot generation fills the file', async () => {
   const disk = newDisk();
   const lane = await SteppedLane.open(disk, SMALL);
   lane.batch(1, 'kept');
@@ -194,7 +194,7 @@ test('preallocation after a salvage that gave up the end of a filling fills the 
   disk.flipBit(slotPath(0), 2 * PAGE_BYTES + 100, 0);
   const { ring, recovered } = await recover(disk, { geometry, salvage: true });
   const place = { fileSystem: disk, directory: DIRECTORY, storeId: STORE_ID, lane: 0 };
-  preallocate(place, { ring, geometry }, recovered.fillings);
+  preallocate(place, { ring, geometry }, recovered.slotGenerations);
   assert.equal(sizeOf(disk), geometry.slotBytes);
   assert.deepEqual((await recover(disk, { geometry, salvage: true })).recovered.report, recovered.report);
 });

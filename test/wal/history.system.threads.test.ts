@@ -113,7 +113,7 @@ class History {
     this.#log.push(...this.#closed.splice(0, durable - this.#log.length));
   }
 
-  /** Flushes the oldest sealed filling, once all of it is durable. */
+  /** Flushes the oldest sealed slot generation, once all of it is durable. */
   #flush(): void {
     this.#unflushed.push(...this.#running.sealed.splice(0));
     const slot = this.#unflushed[0];
@@ -124,7 +124,7 @@ class History {
     this.#running.release(slot);
   }
 
-  /** What a flush walks is exactly what was acknowledged in the filling. */
+  /** What a flush walks is exactly what was acknowledged in the slot generation. */
   #checkFlush(slot: SealedSlot): void {
     const view = new DataView(this.#running.ring);
     const found = new Map<number, number>();
@@ -174,7 +174,7 @@ class History {
     this.#closed = [];
     this.#open = [];
     assert.deepEqual(recoveredText(ring, recovered), this.#unflushedText());
-    this.#unflushed = [...recovered.fillings];
+    this.#unflushed = [...recovered.slotGenerations];
   }
 
   #flushedOffsets(): Map<number, number> {

@@ -39,10 +39,10 @@ for (const field of ['blockSequence', 'slotSequence', 'position'] as const) {
   }
 }
 
-test('a block of an earlier filling is not written again when the count of closed blocks runs ahead', async () => {
+test('a block of an earlier slot generation is not written again when the count of closed blocks runs ahead', async () => {
   const disk = newDisk();
   const lane = await SteppedLane.open(disk);
-  for (let filling = 0; filling < SMALL_RING.slots; filling += 1) {
+  for (let slotGeneration = 0; slotGeneration < SMALL_RING.slots; slotGeneration += 1) {
     lane.batch(1, 'value');
     lane.release(lane.seal());
   }
@@ -56,7 +56,7 @@ test('no invariant breaks where the shared counters of blocks wrap around', asyn
     flushed: { slotSequence: 2 ** 14 - 2, blockSequence: blockSequence - 1 },
     compression: 'always',
   });
-  for (let filling = 0; filling < 4; filling += 1) {
+  for (let slotGeneration = 0; slotGeneration < 4; slotGeneration += 1) {
     lane.batch(1, 'x'.repeat(9_000), 'value');
     lane.release(lane.seal());
   }

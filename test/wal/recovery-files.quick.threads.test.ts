@@ -71,7 +71,7 @@ describe('a slot file', () => {
     const { recovered } = await recover(empty);
     assert.deepEqual(recovered.start, { slotSequence: 0, blockSequence: 0 });
     assert.deepEqual([...recovered.frames], []);
-    assert.deepEqual(recovered.fillings, []);
+    assert.deepEqual(recovered.slotGenerations, []);
   });
 
   it('F2: is damaged when it is missing from a born store', async () => {

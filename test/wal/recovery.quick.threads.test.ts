@@ -18,7 +18,7 @@ import {
   DIRECTORY,
   type LaneSettings,
   pagesOf,
-  pathOfFilling,
+  pathOfSlotGeneration,
   PowerLoss,
   recover,
   recoveredText,
@@ -31,7 +31,7 @@ let disk: SimulatedDisk;
 
 /** Flips one byte of the payload of the block at `position`. */
 function damageBlock(slotSequence: number, position: number): void {
-  disk.contentOf(pathOfFilling(slotSequence))[position + BLOCK_HEADER_BYTES + 20]! ^= 1;
+  disk.contentOf(pathOfSlotGeneration(slotSequence))[position + BLOCK_HEADER_BYTES + 20]! ^= 1;
 }
 
 /** Tears the next write: of its pages only those survive whose index in the write `keep` accepts. */
@@ -67,7 +67,7 @@ async function rejectsAsDamaged(
   await assert.rejects(recover(disk, settings), (error) => {
     assert.ok(isMillraceError(error, 'ERR_MILLRACE_WAL_CORRUPT'), String(error));
     const { slotSequence, ...details } = expected;
-    const file = pathOfFilling(slotSequence);
+    const file = pathOfSlotGeneration(slotSequence);
     assert.deepEqual(error.details, { file, ...details });
     assert.ok(error.message.includes(file), error.message);
     assert.match(error.message, said);
@@ -89,25 +89,25 @@ describe('the place where a block is due', () => {
     const { recovered, ring } = await recover(disk);
     assert.deepEqual(recoveredText(ring, recovered).get(1), ['0:a', `1:${pagesOf(2, 'b')}`, '2:c']);
     assert.deepEqual(recovered.start, { slotSequence: 1, blockSequence: 3 });
-    assert.deepEqual(recovered.fillings, [{ slotSequence: 0, endPosition: 5 * PAGE_BYTES, lastBlock: 2 }]);
+    assert.deepEqual(recovered.slotGenerations, [{ slotSequence: 0, endPosition: 5 * PAGE_BYTES, lastBlock: 2 }]);
     assert.deepEqual([recovered.report.blocks, recovered.report.frames, recovered.report.records], [3, 3, 3]);
   });
 
   it('B2: is damaged when the log begins with a later block', async () => {
     const lane = await SteppedLane.open(disk);
-    for (let filling = 0; filling < 4; filling += 1) {
-      if (filling === 3) lane.producer.release(0);
-      lane.batch(1, `filling ${filling}`);
+    for (let slotGeneration = 0; slotGeneration < 4; slotGeneration += 1) {
+      if (slotGeneration === 3) lane.producer.release(0);
+      lane.batch(1, `filling ${slotGeneration}`);
       lane.seal();
     }
     const flushed = { slotSequence: 0, blockSequence: 0 };
     const settings = { flushed, nextOffsets: new Map([[1, 1]]) };
     assert.deepEqual((await textAndEnd(settings)).text, ['1:filling 1', '2:filling 2', '3:filling 3']);
-    // Filling 0 made room for another one, so it was flushed: nothing of the log is missing.
+    // Slot generation 0 made room for another one, so it was flushed: nothing of the log is missing.
     await assert.rejects(recover(disk), (error) => {
       assert.ok(isMillraceError(error, 'ERR_MILLRACE_WAL_CORRUPT'), String(error));
       const position = FIRST_BLOCK_POSITION;
-      assert.deepEqual(error.details, { file: pathOfFilling(1), position, blockSequence: 0, rule: 'B2' });
+      assert.deepEqual(error.details, { file: pathOfSlotGeneration(1), position, blockSequence: 0, rule: 'B2' });
       assert.match(error.message, /the manifest is older than the WAL: restore the `manifest\/`/);
       assert.doesNotMatch(error.message, /salvage: true|corrupt/);
       return true;
@@ -125,7 +125,7 @@ describe('the place where a block is due', () => {
     await rejectsAsDamaged(place, settings, /if the manifest is older than the WAL, restore the `manifest/);
   });
 
-  it('B3: is damaged when a later write of the filling found it durable', async () => {
+  it('B3: is damaged when a later write of the slot generation found it durable', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a', 'b');
     lane.batch(1, 'c');
@@ -142,7 +142,7 @@ describe('the place where a block is due', () => {
     assert.deepEqual((await textAndEnd()).text, ['0:a', '1:b', '2:c']);
   });
 
-  it('B4: ends the filling when the next one continues, across all slots', async () => {
+  it('B4: ends the slot generation when the next one continues, across all slots', async () => {
     const lane = await SteppedLane.open(disk);
     for (const value of ['a', 'b', 'c']) {
       lane.batch(1, value, value);
@@ -151,7 +151,7 @@ describe('the place where a block is due', () => {
     const { recovered, ring } = await recover(disk);
     assert.deepEqual(recoveredText(ring, recovered).get(1), ['0:a', '1:a', '2:b', '3:b', '4:c', '5:c']);
     assert.deepEqual(
-      recovered.fillings.map(({ slotSequence, lastBlock }) => [slotSequence, lastBlock]),
+      recovered.slotGenerations.map(({ slotSequence, lastBlock }) => [slotSequence, lastBlock]),
       [
         [0, 1],
         [1, 3],
@@ -161,7 +161,7 @@ describe('the place where a block is due', () => {
     assert.equal(recovered.released, -1);
   });
 
-  it('B5: is damaged when the next filling begins with a later block', async () => {
+  it('B5: is damaged when the next slot generation begins with a later block', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a', 'b', 'c');
     lane.seal();
@@ -173,7 +173,7 @@ describe('the place where a block is due', () => {
     await rejectsAsDamaged({ slotSequence: 0, position: position - PAGE_BYTES, blockSequence: 1, rule: 'B5' });
   });
 
-  it('B5: names the file of a filling that is gone as a whole', async () => {
+  it('B5: names the file of a slot generation that is gone as a whole', async () => {
     const lane = await SteppedLane.open(disk);
     for (const value of ['a', 'b', 'c']) {
       lane.batch(1, value);
@@ -181,7 +181,7 @@ describe('the place where a block is due', () => {
     }
     const either = /if the manifest is older than the WAL, restore the `manifest/;
     for (const lost of [0, 1]) {
-      const content = disk.contentOf(pathOfFilling(lost));
+      const content = disk.contentOf(pathOfSlotGeneration(lost));
       const before = content.slice();
       content.fill(0, FIRST_BLOCK_POSITION);
       const place = { slotSequence: lost, position: FIRST_BLOCK_POSITION, blockSequence: lost, rule: 'B5' };
@@ -219,7 +219,7 @@ describe('the place where a block is due', () => {
     ] as const;
     assert.deepEqual(
       decisions.map((facts) => decide(BLOCK_TABLE, facts)).map(({ label, then }) => `${label} ${then}`),
-      ['B1 accept', 'B2 damaged', 'B3 damaged', 'B4 filling-ends', 'B5 damaged', 'B6 log-ends'],
+      ['B1 accept', 'B2 damaged', 'B3 damaged', 'B4 generation-ends', 'B5 damaged', 'B6 log-ends'],
     );
   });
 });
@@ -234,7 +234,7 @@ describe('the page of recovery', () => {
     const words: Record<string, string> = {
       'too-new': 'refused as too new',
       foreign: 'refused as foreign',
-      'filling-ends': 'the generation ends',
+      'generation-ends': 'the generation ends',
       'log-ends': 'the log ends',
     };
     const decisions = [...FILE_TABLE, ...BLOCK_TABLE].map(({ label, then }) => [label, words[then] ?? then]);
@@ -305,7 +305,7 @@ describe('a torn write', () => {
     assert.deepEqual((await textAndEnd()).text, ['0:a', '1:b', '2:c', '3:d']);
   });
 
-  it('does not hide the blocks of a filling that follows one which only left torn blocks', async () => {
+  it('does not hide the blocks of a slot generation that follows one which only left torn blocks', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a');
     lane.seal();
@@ -339,7 +339,7 @@ describe('a torn write', () => {
     assert.deepEqual((await textAndEnd()).text, []);
   });
 
-  it('does not fill the ring with fillings that hold nothing, however often it happens', async () => {
+  it('does not fill the ring with slot generations that hold nothing, however often it happens', async () => {
     for (const kept of [1, 0]) {
       for (let crash = 0; crash < 2 * SMALL_RING.slots; crash += 1) {
         const lane = await SteppedLane.open(disk);
@@ -354,7 +354,7 @@ describe('a torn write', () => {
     assert.deepEqual((await textAndEnd()).text, ['0:at last']);
   });
 
-  it('leaves room for the filling that waits for its flush', async () => {
+  it('leaves room for the slot generation that waits for its flush', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'waits');
     for (let crash = 0; crash < 2 * SMALL_RING.slots; crash += 1) {
@@ -374,15 +374,15 @@ describe('a torn write', () => {
   it('cannot send the log far away with a header that is itself damaged', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a');
-    const view = new DataView(disk.contentOf(pathOfFilling(0)).buffer);
+    const view = new DataView(disk.contentOf(pathOfSlotGeneration(0)).buffer);
     view.setBigUint64(FIRST_BLOCK_POSITION + 32, 3n * 2n ** 40n, true);
     const { recovered } = await recover(disk);
     assert.deepEqual(recovered.start, { slotSequence: 0, blockSequence: 0 });
   });
 
-  it('does not revive blocks of older fillings in a recycled slot', async () => {
+  it('does not revive blocks of older slot generations in a recycled slot', async () => {
     const lane = await SteppedLane.open(disk);
-    for (let filling = 0; filling < SMALL_RING.slots; filling += 1) {
+    for (let slotGeneration = 0; slotGeneration < SMALL_RING.slots; slotGeneration += 1) {
       lane.batch(1, 'old', 'old', 'old');
       lane.seal();
     }
@@ -406,7 +406,7 @@ describe('a block', () => {
   it('does not pass when any of its bytes has changed', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'value');
-    const content = disk.contentOf(pathOfFilling(0));
+    const content = disk.contentOf(pathOfSlotGeneration(0));
     const block = blockAt(content, FIRST_BLOCK_POSITION, IDENTITY);
     assert.ok(block !== undefined);
     for (let index = 0; index < BLOCK_HEADER_BYTES + block.payloadBytes; index += 1) {
@@ -422,7 +422,7 @@ describe('a block', () => {
   it('does not pass at another position, in another lane or in another store', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'value');
-    const content = disk.contentOf(pathOfFilling(0));
+    const content = disk.contentOf(pathOfSlotGeneration(0));
     content.copyWithin(FIRST_BLOCK_POSITION + PAGE_BYTES, FIRST_BLOCK_POSITION, FIRST_BLOCK_POSITION + PAGE_BYTES);
     assert.equal(blockAt(content, FIRST_BLOCK_POSITION + PAGE_BYTES, IDENTITY), undefined);
     assert.equal(blockAt(content, FIRST_BLOCK_POSITION, { ...IDENTITY, lane: 1 }), undefined);
@@ -435,13 +435,15 @@ describe('a block', () => {
     lane.batch(1, 'a');
     lane.seal();
     lane.batch(1, 'b');
-    const stray = disk.contentOf(pathOfFilling(1)).slice(FIRST_BLOCK_POSITION, FIRST_BLOCK_POSITION + PAGE_BYTES);
-    disk.contentOf(pathOfFilling(2)).set(stray, FIRST_BLOCK_POSITION);
-    disk.contentOf(pathOfFilling(0)).set(stray, FIRST_BLOCK_POSITION + PAGE_BYTES);
+    const stray = disk
+      .contentOf(pathOfSlotGeneration(1))
+      .slice(FIRST_BLOCK_POSITION, FIRST_BLOCK_POSITION + PAGE_BYTES);
+    disk.contentOf(pathOfSlotGeneration(2)).set(stray, FIRST_BLOCK_POSITION);
+    disk.contentOf(pathOfSlotGeneration(0)).set(stray, FIRST_BLOCK_POSITION + PAGE_BYTES);
     const { recovered, ring } = await recover(disk);
     assert.deepEqual(recoveredText(ring, recovered).get(1), ['0:a', '1:b']);
     assert.deepEqual(
-      recovered.fillings.map(({ slotSequence }) => slotSequence),
+      recovered.slotGenerations.map(({ slotSequence }) => slotSequence),
       [0, 1],
     );
   });

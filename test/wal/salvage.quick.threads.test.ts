@@ -18,7 +18,7 @@ import {
   DIRECTORY,
   type LaneSettings,
   pagesOf,
-  pathOfFilling,
+  pathOfSlotGeneration,
   recover,
   recoveredText,
   slotPath,
@@ -32,7 +32,7 @@ const SALVAGE = { salvage: true } as const;
 let disk: SimulatedDisk;
 
 function damage(slotSequence: number, position: number): void {
-  disk.contentOf(pathOfFilling(slotSequence))[position + BLOCK_HEADER_BYTES + 20]! ^= 1;
+  disk.contentOf(pathOfSlotGeneration(slotSequence))[position + BLOCK_HEADER_BYTES + 20]! ^= 1;
 }
 
 interface Salvaged {
@@ -45,7 +45,9 @@ interface Salvaged {
 async function salvage(settings: Partial<LaneSettings> = {}): Promise<Salvaged> {
   const { recovered, ring } = await recover(disk, { ...settings, ...SALVAGE });
   const view = new DataView(ring);
-  const flushed = [...groupFrames(view, SMALL_RING, recovered.fillings)].flatMap(({ positions }) => [...positions]);
+  const flushed = [...groupFrames(view, SMALL_RING, recovered.slotGenerations)].flatMap(({ positions }) => [
+    ...positions,
+  ]);
   assert.deepEqual(
     flushed.sort((left, right) => left - right),
     [...recovered.frames].map(({ at }) => at).sort((left, right) => left - right),
@@ -110,7 +112,7 @@ describe('a salvage', () => {
     assert.deepEqual(text[5], ['0:kept', '6:later']);
   });
 
-  it('covers blocks that were damaged next to each other, and several places of one filling', async () => {
+  it('covers blocks that were damaged next to each other, and several places of one slot generation', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 6);
     for (const block of [2, 3, 7]) damage(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
@@ -120,7 +122,7 @@ describe('a salvage', () => {
     });
   });
 
-  it('covers what was lost at the end of a filling', async () => {
+  it('covers what was lost at the end of a slot generation', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 2);
     lane.seal();
@@ -130,7 +132,7 @@ describe('a salvage', () => {
     assert.deepEqual(await salvage(), { text: { 1: ['0:a0', '2:a0'], 2: ['0:b0', '2:b0'] }, lost: ['1:1-2', '2:1-2'] });
   });
 
-  it('covers a whole filling whose file is gone, and makes the file anew', async () => {
+  it('covers a whole slot generation whose file is gone, and makes the file anew', async () => {
     const lane = await SteppedLane.open(disk);
     const pages = SMALL_RING.slotBytes / PAGE_BYTES - 1;
     lane.batch(1, pagesOf(pages, 'x'));
@@ -144,7 +146,7 @@ describe('a salvage', () => {
     await assert.rejects(recover(disk), { code: 'ERR_MILLRACE_WAL_CORRUPT' }, 'until the loss is flushed');
   });
 
-  it('covers the oldest filling when its file is gone', async () => {
+  it('covers the oldest slot generation when its file is gone', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'lost', 'lost');
     lane.seal();
@@ -201,7 +203,7 @@ describe('a salvage', () => {
     assert.deepEqual(text[1], ['0:a0', '2:a2', '3:more']);
   });
 
-  it('is over once the damaged fillings are flushed', async () => {
+  it('is over once the damaged slot generations are flushed', async () => {
     for (const lostBlocks of [[2], [2, 3], [4, 5]]) {
       disk = new SimulatedDisk({ directories: [DIRECTORY] });
       const lane = await SteppedLane.open(disk);
@@ -210,7 +212,7 @@ describe('a salvage', () => {
       writeTurns(lane, 1);
       for (const block of lostBlocks) damage(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
       const { recovered } = await recover(disk, SALVAGE);
-      const [first] = recovered.fillings;
+      const [first] = recovered.slotGenerations;
       assert.ok(first !== undefined);
       const flushed = { slotSequence: first.slotSequence, blockSequence: first.lastBlock };
       const nextOffsets = new Map([
@@ -268,9 +270,9 @@ describe('a salvage', () => {
 
   it('says so when the log lacks more than the ring has room to note', async () => {
     const lane = await SteppedLane.open(disk);
-    for (let filling = 0; filling < 4; filling += 1) {
-      if (filling === 3) lane.producer.release(0);
-      lane.batch(1, `filling ${filling}`);
+    for (let slotGeneration = 0; slotGeneration < 4; slotGeneration += 1) {
+      if (slotGeneration === 3) lane.producer.release(0);
+      lane.batch(1, `filling ${slotGeneration}`);
       lane.seal();
     }
     await assert.rejects(recover(disk, SALVAGE), { code: 'ERR_MILLRACE_WAL_GAP' });
@@ -380,7 +382,7 @@ describe('a salvage', () => {
         fc.pre(places.length === written.length);
         const broken = new Set<number>();
         for (const index of damages.map((number) => number % (places.length - 1))) {
-          // With the beginning of a younger filling goes the proof of what lay in front of it: only alone.
+          // With the beginning of a younger slot generation goes the proof of what lay in front of it: only alone.
           const provesOthers = places[index]!.position === FIRST_BLOCK_POSITION && places[index]!.slotSequence > 0;
           if (!provesOthers || broken.size === 0) broken.add(index);
           if (provesOthers) break;

@@ -13,7 +13,7 @@ import { copyOpenStore, numbered, SMALL_WAL, StoreFolder, texts } from '../suppo
 
 const wal = { ...SMALL_WAL, flushInterval: 3_600_000 };
 const MARK = join('wal', cleanMarkName(0));
-/** Of the filling after the first close. */
+/** Of the slot generation after the first close. */
 const SLOT = join('wal', slotFileName(0, 1));
 
 async function read(store: Store, name: string): Promise<unknown[]> {

@@ -14,7 +14,7 @@ import { type Call, RecordingFileSystem } from '../support/recording-file-system
 import {
   DIRECTORY,
   pagesOf,
-  pathOfFilling,
+  pathOfSlotGeneration,
   recover,
   recoveredText,
   slotPath,
@@ -139,11 +139,11 @@ describe('a WAL writer', () => {
     );
   });
 
-  it('overwrites a recycled slot with the blocks of its next filling', async () => {
+  it('overwrites a recycled slot with the blocks of its next slot generation', async () => {
     const lane = await openLane();
-    for (let filling = 0; filling < 7; filling += 1) {
-      if (filling >= SMALL_RING.slots) lane.producer.release(filling - SMALL_RING.slots);
-      lane.batch(1, `filling ${filling}`);
+    for (let slotGeneration = 0; slotGeneration < 7; slotGeneration += 1) {
+      if (slotGeneration >= SMALL_RING.slots) lane.producer.release(slotGeneration - SMALL_RING.slots);
+      lane.batch(1, `filling ${slotGeneration}`);
       lane.seal();
     }
     assert.deepEqual(
@@ -450,9 +450,9 @@ describe('how writes become durable', () => {
     useDisk(true);
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a');
-    const content = memory.contentOf(pathOfFilling(0)).slice();
+    const content = memory.contentOf(pathOfSlotGeneration(0)).slice();
     await SteppedLane.open(disk);
-    assert.deepEqual(memory.contentOf(pathOfFilling(0)), content);
+    assert.deepEqual(memory.contentOf(pathOfSlotGeneration(0)), content);
     assert.deepEqual(
       memory.listSync(DIRECTORY).sort(),
       [0, 1, 2].map((index) => `lane-000-slot-00${index}.wal`),

@@ -34,7 +34,7 @@ import { Pruner } from './pruner.ts';
 import { type ReplicaInstant, type ReplicaSource, type Standing, takeInstant } from './source.ts';
 import type { Target } from './target.ts';
 import { type PointHead, randomId, type Survey, type Tenure } from './tenure.ts';
-import type { Filling } from './unflushed.ts';
+import type { SlotGeneration } from './unflushed.ts';
 
 const PIECES_AT_ONCE = 2;
 /** A local segment up to this size is copied in this thread, so that a quiet store starts no worker for its replica. */
@@ -71,7 +71,7 @@ export class Shipper {
   /** The sizes of the segments that the listing showed and that may be newer than the latest point, by key. */
   readonly #unvouched = new Map<string, number>();
   #manifest: SentManifest | undefined;
-  #fillings: readonly Filling[] = [];
+  #slotGenerations: readonly SlotGeneration[] = [];
   /** As its first point found them, until they are tidied. */
   #terms: Terms | undefined;
 
@@ -100,7 +100,7 @@ export class Shipper {
     if (this.#needed.size === 0) await this.#noteOptions();
     const { pinned } = source.collector;
     try {
-      const instant = await takeInstant(source, this.#fillings, ({ segments }) => {
+      const instant = await takeInstant(source, this.#slotGenerations, ({ segments }) => {
         for (const { key } of segments) if (this.#lacks(key)) pinned.add(key);
       });
       const manifest = await sendManifest(source, instant.manifest, this.#manifest, this.#put);
@@ -163,7 +163,7 @@ export class Shipper {
     if (retain === Infinity || Math.abs(now - (this.#latest?.createdAt ?? now)) < standbyTime(retain)) return false;
     if (this.#isSweepDue(now) || this.#manifest?.fileNumber !== source.ledger.extent.fileNumber) return true;
     return source.ledger.read(({ lanes }) =>
-      this.#fillings.some(({ lane, slotSequence }) => slotSequence <= (lanes.get(lane)?.slotSequence ?? -1)),
+      this.#slotGenerations.some(({ lane, slotSequence }) => slotSequence <= (lanes.get(lane)?.slotSequence ?? -1)),
     );
   }
 
@@ -179,7 +179,9 @@ export class Shipper {
       [...snapshot, ...log].map((piece) => pieces.get(pieceKey(piece)));
     this.#sweptAt = point?.sweptAt ?? 0;
     if (failed !== undefined && failed.#latest?.point === latest?.point)
-      this.#fillings = failed.#fillings.filter((each) => each.pieces.every((piece) => pieces.has(pieceKey(piece))));
+      this.#slotGenerations = failed.#slotGenerations.filter((each) =>
+        each.pieces.every((piece) => pieces.has(pieceKey(piece))),
+      );
     this.#manifest = [failed && failed.#manifest, point].find(
       (each) => each !== undefined && !entriesOf(each).includes(undefined),
     );
@@ -252,17 +254,21 @@ export class Shipper {
   };
 
   async #commit(
-    { head: facts, segments, fillings }: ReplicaInstant,
+    { head: facts, segments, slotGenerations }: ReplicaInstant,
     manifest: SentManifest,
   ): Promise<[PointHead, history: string | undefined]> {
     const { source, place, tenure, lineage, signal } = this.#shipping;
-    const pieces = [...manifest.snapshot, ...manifest.log, ...fillings.flatMap((filling) => filling.pieces)];
+    const pieces = [
+      ...manifest.snapshot,
+      ...manifest.log,
+      ...slotGenerations.flatMap((slotGeneration) => slotGeneration.pieces),
+    ];
     const needed = new Set([...segments.map(({ key }) => key), ...pieces.map(pieceKey)]);
     const links = { previous: this.#latest?.point, released: this.#release(needed, facts.createdAt) };
     const point: Point = {
       ...manifest,
       ...links,
-      fillings,
+      slotGenerations,
       sweptAt: this.#sweptAt,
       nonce: randomId(source.environment.random),
     };
@@ -277,7 +283,7 @@ export class Shipper {
     this.#pruner.add(head, links);
     this.#latest = head;
     this.#needed = needed;
-    this.#fillings = fillings;
+    this.#slotGenerations = slotGenerations;
     this.isUsable = true;
     this.#number += 1;
     return [head, terms.history];

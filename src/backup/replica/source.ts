@@ -20,7 +20,7 @@ import type { Collector } from '../../deletion/garbage/collector.ts';
 import type { OwnerGuard } from '../../store/ownership/owner-guard.ts';
 import type { StoreWriter } from '../../store/writer/store-writer.ts';
 import { recordsOf } from './record-count.ts';
-import { cutLane, durableBlocks, type Filling } from './unflushed.ts';
+import { cutLane, durableBlocks, type SlotGeneration } from './unflushed.ts';
 
 export interface ReplicaSource {
   readonly environment: StoreEnvironment;
@@ -47,8 +47,8 @@ export interface ReplicaInstant extends Standing {
   readonly head: Pick<BackupHead, 'createdAt' | 'streams' | 'records' | 'objects' | 'objectBytes' | 'wal'>;
   readonly manifest: ManifestExtent;
   readonly segments: readonly ImageObject[];
-  readonly fillings: readonly Filling[];
-  /** Of the pieces of `fillings` that are new. */
+  readonly slotGenerations: readonly SlotGeneration[];
+  /** Of the pieces of `slotGenerations` that are new. */
   readonly contents: ReadonlyMap<Piece, Uint8Array>;
 }
 
@@ -90,7 +90,7 @@ export function identityOf({ identify }: StoreEnvironment, root: string): Facts 
 /** Commits wait while the new frames are copied, and appends go on. `taken` is called before any commit follows. */
 export function takeInstant(
   source: ReplicaSource,
-  sent: readonly Filling[],
+  sent: readonly SlotGeneration[],
   taken: (instant: ReplicaInstant) => void,
 ): Promise<ReplicaInstant> {
   return source.ledger.scan(function* (state) {
@@ -100,7 +100,7 @@ export function takeInstant(
   });
 }
 
-function* instantOf(source: ReplicaSource, state: State, sent: readonly Filling[]): Sliced<ReplicaInstant> {
+function* instantOf(source: ReplicaSource, state: State, sent: readonly SlotGeneration[]): Sliced<ReplicaInstant> {
   const { environment, ledger, wal } = source;
   // Without the records of such a lane, the point could hold less than the one before.
   if (wal?.hasStrandedLanes === true) throw required(wal.lane.failure, 'a store with stranded lanes has stopped');
@@ -115,10 +115,11 @@ function* instantOf(source: ReplicaSource, state: State, sent: readonly Filling[
   const [createdAt, manifest] = [Math.floor(environment.clock.now()), ledger.extent];
   const contents = new Map<Piece, Uint8Array>();
   const cutting = { state, sent, contents, random: environment.random };
-  const fillings: Filling[] = [];
-  for (const [index, lane] of lanes.entries()) fillings.push(...(yield* cutLane(lane, ends[index] as number, cutting)));
+  const slotGenerations: SlotGeneration[] = [];
+  for (const [index, lane] of lanes.entries())
+    slotGenerations.push(...(yield* cutLane(lane, ends[index] as number, cutting)));
   const segments = yield* segmentsOf(state);
-  const pieces = fillings.flatMap((filling) => filling.pieces);
+  const pieces = slotGenerations.flatMap((slotGeneration) => slotGeneration.pieces);
   const records = yield* recordsOf(state, pieces);
   const streams = state.userStreams;
   const totals = { streams, records, objects: segments.length, objectBytes: state.committedBytes };
@@ -127,7 +128,7 @@ function* instantOf(source: ReplicaSource, state: State, sent: readonly Filling[
     head: { ...totals, createdAt, wal: lanes[0]?.geometry },
     manifest,
     segments,
-    fillings,
+    slotGenerations,
     contents,
   };
 }

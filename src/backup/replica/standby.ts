@@ -100,8 +100,8 @@ export class Standby {
     if (this.#prune === undefined) {
       const survey = await tenure.survey(target, source.storeId);
       if (survey.latest?.point !== latest.point || survey.terms.at(-1) !== terms?.last?.key) return;
-      const { snapshot, log, fillings } = await loadPoint(target.objects, latest);
-      const needed = new Set([...snapshot, ...log, ...fillings.flatMap(({ pieces }) => pieces)].map(pieceKey));
+      const { snapshot, log, slotGenerations } = await loadPoint(target.objects, latest);
+      const needed = new Set([...snapshot, ...log, ...slotGenerations.flatMap(({ pieces }) => pieces)].map(pieceKey));
       for (const { key } of await source.ledger.scan(segmentsOf)) needed.add(key);
       // The last writer may be alive, and keep a longer history.
       const theirs = this.isAlone ? 0 : writerOf(terms?.last?.key ?? '').retain;

@@ -1,6 +1,6 @@
 /** Takes the durable frames that are in no segment out of a lane's ring, as pieces. */
 import type { OpenLane } from '../../store/writer/local-writer.ts';
-import { encodeChunk, type Piece, type PointFilling } from '../target/point-format.ts';
+import { encodeChunk, type Piece, type PointSlotGeneration } from '../target/point-format.ts';
 import { assert } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
 import { releaseMemory } from '../../base/release-memory.ts';
@@ -25,7 +25,7 @@ interface FramePiece extends Piece {
   readonly logged: LoggedStreams;
 }
 
-export interface Filling extends PointFilling {
+export interface SlotGeneration extends PointSlotGeneration {
   readonly slotSequence: number;
   readonly pieces: readonly FramePiece[];
 }
@@ -35,7 +35,7 @@ export interface Cutting {
   readonly state: State;
   readonly random: Random;
   /** Those of the previous point. */
-  readonly sent: readonly Filling[];
+  readonly sent: readonly SlotGeneration[];
   /** Receives the new pieces. */
   readonly contents: Map<Piece, Uint8Array>;
 }
@@ -47,22 +47,22 @@ export function durableBlocks({ ring, lane, start }: OpenLane, state: State): nu
   return new LaneWords(ring).durableBlocks(Math.max(start.blockSequence, known));
 }
 
-/** The unflushed fillings of a lane, up to `nextBlock`. */
-export function* cutLane(open: OpenLane, nextBlock: number, cutting: Cutting): Sliced<Filling[]> {
+/** The unflushed slot generations of a lane, up to `nextBlock`. */
+export function* cutLane(open: OpenLane, nextBlock: number, cutting: Cutting): Sliced<SlotGeneration[]> {
   const { lane, ring, geometry } = open;
   const { slotBytes } = geometry;
-  const fillings: Filling[] = [];
-  for (const [slotSequence, end] of yield* fillingEnds(open, nextBlock, cutting.state)) {
+  const slotGenerations: SlotGeneration[] = [];
+  for (const [slotSequence, end] of yield* slotGenerationEnds(open, nextBlock, cutting.state)) {
     const sent = cutting.sent.find((each) => each.lane === lane && each.slotSequence === slotSequence)?.pieces ?? [];
     const slot = new DataView(ring, slotBase(geometry, slotSequence), end);
     const pieces = sent.at(-1)?.end === end ? sent : yield* extend(sent, slot, cutting);
-    fillings.push({ lane, slotBytes, slotSequence, pieces });
+    slotGenerations.push({ lane, slotBytes, slotSequence, pieces });
   }
-  return fillings;
+  return slotGenerations;
 }
 
-/** By the sequence of the filling, oldest first. */
-function* fillingEnds(open: OpenLane, nextBlock: number, state: State): Sliced<Map<number, number>> {
+/** By the sequence of the slot generation, oldest first. */
+function* slotGenerationEnds(open: OpenLane, nextBlock: number, state: State): Sliced<Map<number, number>> {
   const { lane, ring, geometry, start, recovered } = open;
   const flushed = state.lanes.get(lane) ?? { slotSequence: -1, blockSequence: -1 };
   const ends = new Map<number, number>();

@@ -20,7 +20,7 @@ const CHUNK_HEADER_BYTES = 8;
 const COMPRESSED_BYTES_MAX: number = 4 * MIB;
 const KEY_BYTES_MAX = 200;
 
-/** An object with consecutive bytes of a file of the manifest, or with consecutive frames of a filling. */
+/** An object with consecutive bytes of a file of the manifest, or with consecutive frames of a slot generation. */
 export interface Piece {
   /** Random: 16 hexadecimal digits. */
   readonly id: string;
@@ -28,7 +28,7 @@ export interface Piece {
   readonly checksum: string;
 }
 
-export interface PointFilling {
+export interface PointSlotGeneration {
   readonly lane: number;
   readonly slotBytes: number;
   readonly pieces: readonly Piece[];
@@ -44,7 +44,7 @@ export interface Point {
   readonly snapshot: readonly Piece[];
   readonly log: readonly Piece[];
   /** Oldest first within a lane. */
-  readonly fillings: readonly PointFilling[];
+  readonly slotGenerations: readonly PointSlotGeneration[];
   /** Keys in the target that neither this point nor any of its descendants needs. */
   readonly released: readonly string[];
   /** When it or an ancestor last released all that a listing of the target had shown; 0 if none has. */
@@ -58,7 +58,9 @@ const point = fields<Point>({
   fileNumber: unsigned,
   snapshot: pieces,
   log: pieces,
-  fillings: list(fields<PointFilling>({ lane: unsigned, slotBytes: between(SLOT_BYTES_MIN, SLOT_BYTES_MAX), pieces })),
+  slotGenerations: list(
+    fields<PointSlotGeneration>({ lane: unsigned, slotBytes: between(SLOT_BYTES_MIN, SLOT_BYTES_MAX), pieces }),
+  ),
   released: list(text(KEY_BYTES_MAX)),
   sweptAt: unsigned,
 });
@@ -92,7 +94,10 @@ export async function loadPoint(target: ObjectStore, head: BackupHead): Promise<
   return decodePoint(head, await target.read(backupKey(head.number), BACKUP_HEAD_BYTES, head.imageBytes));
 }
 
-/** Whole frames as a filling's piece holds them: raw bytes u32, stored bytes u32, and LZ4 unless the two are equal. */
+/**
+ * Whole frames as a slot generation's piece holds them: raw bytes u32, stored bytes u32, and LZ4 unless the two are
+ * equal.
+ */
 export function encodeChunk(frames: Uint8Array): Uint8Array {
   const compressed = frames.length > COMPRESSED_BYTES_MAX ? frames : compress(CODEC.lz4, frames);
   const stored = compressed.length < frames.length ? compressed : frames;

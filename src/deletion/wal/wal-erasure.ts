@@ -42,10 +42,10 @@ export interface ErasureHost {
   failure(): MillraceError | undefined;
   /** An erasure in the background has failed, and will be repeated. */
   failed(error: unknown): void;
-  /** Makes the fillings of all lanes due, without waiting. */
+  /** Makes the slot generations of all lanes due, without waiting. */
   seal(): void;
   flushAll(): Promise<void>;
-  /** Resolves when the fillings that have ended are flushed. */
+  /** Resolves when the slot generations that have ended are flushed. */
   drain(): Promise<void>;
 }
 
@@ -56,7 +56,7 @@ export class WalErasure {
   /** Never grows: a deadline still holds for what was removed before its stream was deleted or reconfigured. */
   #wait = Infinity;
   #isDue = false;
-  /** Recovered fillings await their flush, and are then erased even without a deadline. */
+  /** Recovered slot generations await their flush, and are then erased even without a deadline. */
   #isOwed = false;
   #stopped = false;
   /** Until the first erasure is complete. */
@@ -90,7 +90,7 @@ export class WalErasure {
     this.#eraseInBackground();
   }
 
-  /** The flush of a filling is committed. */
+  /** The flush of a slot generation is committed. */
   committed(lane: number, { slotSequence, lastBlock }: SealedSlot): void {
     this.#flushed.set(lane, { slotSequence, blockSequence: lastBlock });
     if (this.#wait === Infinity && !this.#isOwed) return;

@@ -11,7 +11,7 @@ import { trackingEntryBytes } from '../../record/tracking-format.ts';
 import { frameContent, trackingFrameBytes } from '../../record/tracking-frames.ts';
 import { entryOf } from '../pending-offsets.ts';
 import type { BatchedOffsetsHold } from './shared-references.ts';
-import type { SharedFilling } from '../../tracking/shared-filling.ts';
+import type { SharedSlotGeneration } from '../../tracking/shared-slot-generation.ts';
 
 /** All that the batch does to one stream. */
 interface Part {
@@ -32,7 +32,7 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   /** Its streams and offsets. */
   readonly entries: number;
   parts: readonly LocalPart[] = [];
-  readonly #filling: SharedFilling;
+  readonly #slotGeneration: SharedSlotGeneration;
   readonly #parts = new Map<NamedStreamState, Part>();
   /** `before`: records of the batch's earlier appends to the stream. */
   readonly #appends: readonly { part: Part; before: number; expectedOffset: number | undefined }[];
@@ -42,9 +42,9 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   constructor(
     appends: readonly BatchAppend[],
     offsets: Iterable<readonly [NamedStreamState, ReadonlyMap<string, number>]>,
-    filling: SharedFilling,
+    slotGeneration: SharedSlotGeneration,
   ) {
-    this.#filling = filling;
+    this.#slotGeneration = slotGeneration;
     this.#appends = appends.map(({ stream, records, expectedOffset }) => {
       const part = this.#partOf(stream);
       const before = part.records;
@@ -71,19 +71,19 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   }
 
   refusal(): undefined {
-    this.#filling.makeRoom(this.entries);
+    this.#slotGeneration.makeRoom(this.entries);
     return undefined;
   }
 
   placed(_firstOffsets: readonly number[], writeTracking: WriteTracking): void {
     if (this.#parts.size === 0) return;
-    // A filling without a frame would never be flushed. The flush drops this one.
+    // A slot generation without a frame would never be flushed. The flush drops this one.
     const stream = this.#firstWithoutRecords();
     if (stream !== undefined) writeTracking(stream, frameContent([]));
     this.parts = Array.from(this.#parts.values(), ({ stream, records, expectedOffset, offsets }) => {
       return { streamId: stream.streamId, localOffset: stream.nextOffset - records, records, expectedOffset, offsets };
     });
-    this.#filling.add(this, this.entries);
+    this.#slotGeneration.add(this, this.entries);
     this.#countUnconfirmed(1);
   }
 

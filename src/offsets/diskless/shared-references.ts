@@ -32,7 +32,10 @@ export interface SharedReferencesHost {
   readonly later: (milliseconds: number, callback: () => void) => () => void;
   /** A write that nobody waits for has failed, and will be repeated. */
   readonly failed?: (error: unknown) => void;
-  /** A publisher's records entered the open filling. `previousId`: the id before them, as far as this process knows. */
+  /**
+   * A publisher's records entered the open slot generation. `previousId`: the id before them, as far as this process
+   * knows.
+   */
   readonly claim: (
     reference: string,
     previousId: number | undefined,

@@ -11,7 +11,7 @@ import type { MarkLookupsHost } from '../../publishers/diskless/last-id-lookups.
 import type { OriginalsSource } from '../../publishers/diskless/originals.ts';
 import { Patience } from '../../tracking/patience.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
-import type { SharedFilling } from '../../tracking/shared-filling.ts';
+import type { SharedSlotGeneration } from '../../tracking/shared-slot-generation.ts';
 import { SharedReferences } from './shared-references.ts';
 import { type BatchOffsets, type TrackedStream, Trackers } from '../../tracking/trackers.ts';
 
@@ -25,12 +25,17 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #background: Background;
   readonly #failed: (error: unknown) => void;
   readonly #maxInterval: number;
-  readonly #filling: SharedFilling;
+  readonly #slotGeneration: SharedSlotGeneration;
 
-  constructor(source: OriginalsSource, background: Background, maxInterval: number, filling: SharedFilling) {
+  constructor(
+    source: OriginalsSource,
+    background: Background,
+    maxInterval: number,
+    slotGeneration: SharedSlotGeneration,
+  ) {
     super();
     const { coordinator, timers } = source;
-    this.#filling = filling;
+    this.#slotGeneration = slotGeneration;
     this.#coordinator = coordinator;
     this.#marks = { ...source, lookups: new SharedLookups(coordinator), patience: new Patience(timers) };
     this.#background = background;
@@ -44,7 +49,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   }
 
   judge(appends: readonly BatchAppend[], offsets: BatchOffsets = NO_OFFSETS): BatchJudge {
-    const judge = new SharedBatchJudge(appends, offsets, this.#filling);
+    const judge = new SharedBatchJudge(appends, offsets, this.#slotGeneration);
     if (judge.entries > BATCH_ENTRIES_MAX) {
       throw new MillraceError(
         'ERR_MILLRACE_BATCH_TOO_LARGE',
@@ -66,7 +71,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       maxInterval: this.#maxInterval,
       later: (milliseconds, callback) => this.#background.timers.after(milliseconds, callback),
       claim: (reference, previousId, publishingId, offset, records) => {
-        this.#filling.claim(streamId, reference, previousId, publishingId, offset, records);
+        this.#slotGeneration.claim(streamId, reference, previousId, publishingId, offset, records);
       },
       beforeWrite: () => this.streams.markMoves(),
       changed: () => void this.changed(stream),

@@ -31,9 +31,9 @@ export class LogTrackers extends Trackers<StreamTracker> {
   readonly #lanes: TrackingLanes;
   /** What the hosts of all trackers share. */
   readonly #host: Required<Pick<TrackerHost, 'clock' | 'settings' | 'later' | 'time'>>;
-  /** Ids of the streams that may need a snapshot as the open filling ends. */
+  /** Ids of the streams that may need a snapshot as the open slot generation ends. */
   readonly #logged = new Set<number>();
-  /** While the lane is held behind a gate: the streams that would have begun a filling. */
+  /** While the lane is held behind a gate: the streams that would have begun a slot generation. */
   #untouched: Set<number> | undefined;
 
   constructor(
@@ -111,7 +111,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
   takeSnapshots(): Map<number, TrackingSnapshot> {
     const snapshots = new Map<number, TrackingSnapshot>();
     for (const streamId of this.#logged) {
-      // A filling of one lane cannot say where streams of another one are.
+      // A slot generation of one lane cannot say where streams of another one are.
       if (this.#lanes.holds(streamId)) continue;
       this.#logged.delete(streamId);
       const stream = this.streams.find(streamId);

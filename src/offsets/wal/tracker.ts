@@ -38,17 +38,20 @@ export interface TrackerHost {
   /** What `stats` or `isBuffering` say may have changed. */
   changed?(): void;
   /**
-   * As `changed`, and the end of the open filling may call for a snapshot. Returns whether this holds until the next
-   * `takeSnapshot`, without being said again.
+   * As `changed`, and the end of the open slot generation may call for a snapshot. Returns whether this holds until the
+   * next `takeSnapshot`, without being said again.
    */
   logged?(): boolean;
 }
 
 export class StreamTracker implements StreamReferences {
   readonly state: TrackingState;
-  /** The last publisher, if the open filling is known to name it and the host has been told of that filling. */
+  /**
+   * The last publisher, if the open slot generation is known to name it and the host has been told of that slot
+   * generation.
+   */
   #notedPublisher: string | undefined;
-  /** Whether a Kafka producer has written to the open filling. */
+  /** Whether a Kafka producer has written to the open slot generation. */
   #hasProducer = false;
   /** Whether the host has been told of a publisher's record since it last asked for `stats`. */
   #isChangeTold = false;
@@ -220,8 +223,8 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * Lets an entry enter the log that changes nothing: a snapshot is taken as a filling ends, and where nothing is
-   * written no filling begins.
+   * Lets an entry enter the log that changes nothing: a snapshot is taken as a slot generation ends, and where nothing
+   * is written no slot generation begins.
    */
   touch(): void {
     if (this.#pending.size > 0) return;
@@ -259,12 +262,13 @@ export class StreamTracker implements StreamReferences {
 
   /**
    * The whole state, when what came since the last snapshot outweighs it or takes too many reads; `undefined`
-   * otherwise. Called as a filling ends, so that the snapshot holds what that filling and all before it say.
+   * otherwise. Called as a slot generation ends, so that the snapshot holds what that slot generation and all before it
+   * say.
    */
   takeSnapshot(): Uint8Array | undefined {
     this.#notedPublisher = undefined;
     if (this.#hasProducer) this.#expireProducers();
-    if (!this.#unsnapshotted.endFilling()) return undefined;
+    if (!this.#unsnapshotted.endSlotGeneration()) return undefined;
     const entries = this.state.snapshot();
     const bytes = trackingBytes(entries);
     if (!this.#unsnapshotted.outweighs(bytes)) return undefined;

@@ -1,4 +1,7 @@
-/** Judges the published records of a filling's refused runs: they are duplicates, or conflict with another process. */
+/**
+ * Judges the published records of a slot generation's refused runs: they are duplicates, or conflict with another
+ * process.
+ */
 import { addIds, type RefusedIds } from '../refused-ids.ts';
 import type { IdRange, Resent } from '../../tracking/stream-references.ts';
 import { required } from '../../base/assert.ts';
@@ -11,7 +14,7 @@ import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
 import { RecordBatch } from '../../record/record-batch.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
-import type { FillingClaim } from '../../tracking/shared-filling.ts';
+import type { SlotGenerationClaim } from '../../tracking/shared-slot-generation.ts';
 
 type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
 
@@ -19,7 +22,7 @@ type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
 export interface RefusedClaims {
   readonly streamId: number;
   readonly reference: string;
-  readonly claims: FillingClaim[];
+  readonly claims: SlotGenerationClaim[];
   /** Set by `judge`. */
   mark?: PublisherMark | undefined;
 }
@@ -32,7 +35,7 @@ interface KnownPublishers {
   refusalsOf(streamId: number, reference: string): RefusedIds | undefined;
 }
 
-export class FillingResends {
+export class SlotGenerationResends {
   readonly #source: OriginalsSource;
   readonly #trackers: KnownPublishers;
   readonly #place: Place;
@@ -78,7 +81,9 @@ export class FillingResends {
     }
   }
 
-  /** The error for the publisher's records. It may stem from an earlier filling, whose ids they must not pass. */
+  /**
+   * The error for the publisher's records. It may stem from an earlier slot generation, whose ids they must not pass.
+   */
   conflict(streamId: number, reference: string): MillraceError | undefined {
     if (!this.#trackers.hasConflict(streamId, reference)) return undefined;
     return new MillraceError(
@@ -124,7 +129,7 @@ export class FillingResends {
   }
 }
 
-function idsOf(claims: readonly FillingClaim[]): IdRange {
+function idsOf(claims: readonly SlotGenerationClaim[]): IdRange {
   return [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0];
 }
 

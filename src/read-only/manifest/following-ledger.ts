@@ -27,7 +27,7 @@ const PASSES_MAX = 3;
 
 /** Follows the WAL that continues the manifest. It reports its own failures. */
 export interface LogFollower {
-  /** Reads what the WAL has behind the flushed fillings, without showing it yet. */
+  /** Reads what the WAL has behind the flushed slot generations, without showing it yet. */
   read(flushed: State['lanes']): Promise<void>;
   readonly applied: (event: StateEvent) => void;
   /** Shows what was read, as far as it continues `state`. Resolves with whether another pass should follow at once. */

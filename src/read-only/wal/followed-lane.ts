@@ -18,9 +18,9 @@ import type { FoundBlock } from '../../wal/scan.ts';
 const FRAMES_AT_ONCE = 256;
 
 /** Returns the log start of the frame's stream, or `undefined` if that is deleted. Throws if the frame must wait. */
-export type Admit = (header: FrameHeader, filling: number) => number | undefined;
+export type Admit = (header: FrameHeader, slotGeneration: number) => number | undefined;
 
-/** Gives every filling the length of a slot, because a follower does not see each one end. */
+/** Gives every slot generation the length of a slot, because a follower does not see each one end. */
 class SlotPositions extends LogPositions {
   readonly #slotBytes: number;
   readonly #first: number;
@@ -40,7 +40,7 @@ class SlotPositions extends LogPositions {
   }
 }
 
-/** A stream's entries in one filling. They are coalesced when they pass `limit`. */
+/** A stream's entries in one slot generation. They are coalesced when they pass `limit`. */
 interface Tracked {
   entries: TrackingEntry[];
   limit: number;
@@ -52,8 +52,8 @@ export class FollowedLane {
   /** Frames before this log position are visible. It never lies inside a batch. */
   durableEnd: number = 0;
   readonly #positions: LogPositions;
-  /** By filling, oldest first: the streams that have frames in it. */
-  readonly #fillings = new Map<number, Map<number, Tracked | undefined>>();
+  /** By slot generation, oldest first: the streams that have frames in it. */
+  readonly #slotGenerations = new Map<number, Map<number, Tracked | undefined>>();
   /** The tracking of frames that are indexed, but not visible yet. */
   #hidden: [Tracked, TrackingEntry[]][] = [];
   /** The log position behind the last indexed frame. */
@@ -76,22 +76,22 @@ export class FollowedLane {
 
   /** What the stream's visible frames say about its consumers, in log order. */
   tracking(streamId: number): TrackingEntry[] {
-    return [...this.#fillings.values()].flatMap((streams) => streams.get(streamId)?.entries ?? []);
+    return [...this.#slotGenerations.values()].flatMap((streams) => streams.get(streamId)?.entries ?? []);
   }
 
-  /** Forgets what is in segments now. Returns the streams of each filling that it has dropped. */
+  /** Forgets what is in segments now. Returns the streams of each slot generation that it has dropped. */
   release(flushed: LaneStart): Iterable<number>[] {
     this.blocks.release(flushed);
     this.memtable.dropThrough(flushed.slotSequence);
-    const dropped = [...this.#fillings].filter(([filling]) => filling <= flushed.slotSequence);
-    for (const [filling] of dropped) this.#fillings.delete(filling);
+    const dropped = [...this.#slotGenerations].filter(([slotGeneration]) => slotGeneration <= flushed.slotSequence);
+    for (const [slotGeneration] of dropped) this.#slotGenerations.delete(slotGeneration);
     return dropped.map(([, streams]) => streams.keys());
   }
 
   #locate(position: number): FramePlace {
-    const filling = this.#positions.slotOf(position);
-    const { bytes, view } = this.blocks.imageOf(filling);
-    return { bytes, view, at: position - this.#positions.of(filling, 0) };
+    const slotGeneration = this.#positions.slotOf(position);
+    const { bytes, view } = this.blocks.imageOf(slotGeneration);
+    return { bytes, view, at: position - this.#positions.of(slotGeneration, 0) };
   }
 
   *#indexBlock({ slotSequence, position, payloadBytes }: FoundBlock, admit: Admit): Sliced<void> {
@@ -101,7 +101,7 @@ export class FollowedLane {
     const end = from + payloadBytes;
     const corrupt = (problem: string, at: number): MillraceError =>
       new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${this.blocks.pathOf(slotSequence)}: ${problem} at ${at}`);
-    const streams = this.#fillings.getOrInsertComputed(slotSequence, () => new Map());
+    const streams = this.#slotGenerations.getOrInsertComputed(slotSequence, () => new Map());
     this.#indexedEnd = Math.max(this.#indexedEnd, from + toLog);
     while (this.#indexedEnd < end + toLog) {
       let walked = 0;

@@ -25,7 +25,7 @@ const PATIENCE = 5_000;
 interface Held {
   readonly lane: FollowedLane;
   /** That of its last frame. */
-  filling: number;
+  slotGeneration: number;
   nextOffset: number;
 }
 
@@ -67,11 +67,11 @@ export class FollowedStreams {
     this.#forgetTruncations(streamId);
   }
 
-  /** A filling with frames of these streams was dropped. */
+  /** A slot generation with frames of these streams was dropped. */
   flushed(streamIds: Iterable<number>, state: State): Sliced<void> {
     return visit(streamIds, 0.5, (streamId) => {
       const held = this.#held.get(streamId);
-      if (held === undefined || held.filling > held.lane.blocks.flushed.slotSequence) return;
+      if (held === undefined || held.slotGeneration > held.lane.blocks.flushed.slotSequence) return;
       const { nextOffset = Infinity, epoch = 0 } = state.streams.get(streamId) ?? {};
       // A recovery has lost records that were shown here, and their offsets will be used again.
       if (nextOffset < held.nextOffset && epoch === this.epochOf(streamId)) this.#cut(streamId, { nextOffset, epoch });
@@ -101,24 +101,24 @@ export class FollowedStreams {
   /** Shows the lane's new blocks. Throws at a frame that does not fit `state`, which is usually just too old for it. */
   *index(lane: FollowedLane, state: State): Sliced<void> {
     try {
-      yield* lane.index((header, filling) => this.#admit(lane, state, header, filling));
+      yield* lane.index((header, slotGeneration) => this.#admit(lane, state, header, slotGeneration));
     } finally {
       this.followers.wakeDurable(lane.memtable, lane.durableEnd);
     }
   }
 
-  #admit(lane: FollowedLane, state: State, header: FrameHeader, filling: number): number | undefined {
+  #admit(lane: FollowedLane, state: State, header: FrameHeader, slotGeneration: number): number | undefined {
     const { streamId, firstOffset, epoch } = header;
     if (streamId >= state.nextStreamId) throw new Error(`the manifest has no stream ${streamId}`);
     const row = state.streams.get(streamId);
     if (row === undefined) return undefined;
-    const held = this.#held.get(streamId) ?? { lane, filling, nextOffset: row.nextOffset };
+    const held = this.#held.get(streamId) ?? { lane, slotGeneration, nextOffset: row.nextOffset };
     const isCut = header.kind === FRAME_KIND.truncation;
     const continues = firstOffset === held.nextOffset && epoch <= this.epochOf(streamId);
     if (held.lane !== lane || !(isCut ? firstOffset <= held.nextOffset : continues)) {
       throw new Error(`stream ${streamId} continues at offset ${firstOffset}, expected ${held.nextOffset}`);
     }
-    held.filling = filling;
+    held.slotGeneration = slotGeneration;
     held.nextOffset = firstOffset + header.offsetSpan;
     this.#held.set(streamId, held);
     if (isCut) this.#cut(streamId, { nextOffset: firstOffset, epoch });

@@ -22,16 +22,16 @@ export class LaneFollower {
   #flushed: LaneStart;
   /** The sequence of the next block to hand out. */
   #due: number;
-  /** The filling of the last block that was handed out. */
+  /** The slot generation of the last block that was handed out. */
   #entered = -1;
   /** Of each file, the last block that was read before a successful sync. */
   readonly #synced = new Map<LiveSlot, FoundBlock>();
-  /** A second sync could succeed without the data, so the lane is not read until this filling is flushed. */
-  #failed: { readonly filling: number; readonly error: unknown } | undefined;
+  /** A second sync could succeed without the data, so the lane is not read until this slot generation is flushed. */
+  #failed: { readonly slotGeneration: number; readonly error: unknown } | undefined;
   #isScanned = false;
   /** Of each file that ends at an invalid block, its time of modification at the last look behind that. */
   readonly #lookedAt = new Map<LiveSlot, number | undefined>();
-  /** The highest filling that this pass found overwritten, and the pass before. */
+  /** The highest slot generation that this pass found overwritten, and the pass before. */
   #overwritten: [number, number] = [-1, -1];
 
   /** Throws when no file of the lane can be read. */
@@ -48,7 +48,7 @@ export class LaneFollower {
 
   /** Whether blocks that were read are in no segment yet. */
   get holdsBlocks(): boolean {
-    return this.live.slots.some(({ filling }) => filling > this.#flushed.slotSequence);
+    return this.live.slots.some(({ slotGeneration }) => slotGeneration > this.#flushed.slotSequence);
   }
 
   /** Whether blocks that were read have left their file, and a manifest that was read after that lacks their flush. */
@@ -61,7 +61,7 @@ export class LaneFollower {
     const { slotSequence: flushed } = this.#flushed;
     this.live.spares.polled();
     this.#overwritten = [-1, this.#overwritten[0]];
-    if (this.#failed !== undefined && this.#failed.filling > flushed) throw this.#failed.error;
+    if (this.#failed !== undefined && this.#failed.slotGeneration > flushed) throw this.#failed.error;
     const files = await this.live.open();
     const scans = !this.#isScanned;
     try {
@@ -69,8 +69,8 @@ export class LaneFollower {
       this.#isScanned = true;
       if (scans) await this.live.load(this.#flushed, true);
       for (const { file, copy } of files) {
-        if (copy.filling > flushed && copy.isOverwritten(file)) {
-          this.#overwritten[0] = Math.max(this.#overwritten[0], copy.filling);
+        if (copy.slotGeneration > flushed && copy.isOverwritten(file)) {
+          this.#overwritten[0] = Math.max(this.#overwritten[0], copy.slotGeneration);
           continue;
         }
         await inSlices(copy.advance(file, flushed, true));
@@ -81,7 +81,7 @@ export class LaneFollower {
         await syncAsReader(this.#place.fileSystem, file).catch((error: unknown) => {
           // A store stays readable for a process that is not allowed to sync it.
           if (!isFailedSync(error)) return;
-          this.#failed = { filling: last.slotSequence, error };
+          this.#failed = { slotGeneration: last.slotSequence, error };
           throw error;
         });
         this.#synced.set(copy, last);
@@ -92,13 +92,13 @@ export class LaneFollower {
     }
   }
 
-  /** The same block until `pass` is called. Its frames stay in memory until `release` covers its filling. */
+  /** The same block until `pass` is called. Its frames stay in memory until `release` covers its slot generation. */
   next(): FoundBlock | undefined {
     const slot = this.#current();
     if (slot === undefined || this.#rewinds(slot)) return undefined;
     const synced = this.#synced.get(slot);
-    if (synced?.slotSequence !== slot.filling || synced.blockSequence < this.#due) return undefined;
-    this.#entered = slot.filling;
+    if (synced?.slotSequence !== slot.slotGeneration || synced.blockSequence < this.#due) return undefined;
+    this.#entered = slot.slotGeneration;
     return slot.chain[this.#due - (slot.chain[0] as FoundBlock).blockSequence];
   }
 
@@ -113,9 +113,9 @@ export class LaneFollower {
     for (const slot of this.live.slots) slot.release(flushed.slotSequence, this.live.spares);
   }
 
-  /** The copy of an unflushed filling that has blocks. */
-  imageOf(filling: number): Image {
-    const image = this.live.slots[slotIndexOf(this.live.geometry, filling)]?.image;
+  /** The copy of an unflushed slot generation that has blocks. */
+  imageOf(slotGeneration: number): Image {
+    const image = this.live.slots[slotIndexOf(this.live.geometry, slotGeneration)]?.image;
     if (image === undefined) throw new MillraceError('ERR_MILLRACE_CLOSED', 'the store was closed');
     return image;
   }
@@ -131,14 +131,14 @@ export class LaneFollower {
     const { slotSequence } = this.#flushed;
     const current = this.#current();
     if (current !== undefined && this.#rewinds(current)) {
-      return `${this.pathOf(current.filling)}: the writer has lost block ${this.#due - 1}`;
+      return `${this.pathOf(current.slotGeneration)}: the writer has lost block ${this.#due - 1}`;
     }
     if (!this.live.slots.some((slot) => slot.showsWritten(this.#due, slotSequence))) return undefined;
-    return `${this.pathOf(current?.filling ?? slotSequence + 1)}: block ${this.#due} is missing or corrupt`;
+    return `${this.pathOf(current?.slotGeneration ?? slotSequence + 1)}: block ${this.#due} is missing or corrupt`;
   }
 
-  pathOf(filling: number): string {
-    return join(this.#place.directory, slotFileName(this.live.lane, slotIndexOf(this.live.geometry, filling)));
+  pathOf(slotGeneration: number): string {
+    return join(this.#place.directory, slotFileName(this.live.lane, slotIndexOf(this.live.geometry, slotGeneration)));
   }
 
   /** Only a later write tells a corrupt block from a torn one, so an unchanged file is not searched again. */
@@ -150,20 +150,20 @@ export class LaneFollower {
     this.#lookedAt.set(copy, modifiedAt);
   }
 
-  /** As in recovery, a younger filling replaces the blocks of older ones from its first sequence on. */
+  /** As in recovery, a younger slot generation replaces the blocks of older ones from its first sequence on. */
   #current(): LiveSlot | undefined {
     let current: LiveSlot | undefined;
     for (const [index, slot] of this.live.slots.entries()) {
-      if (slotIndexOf(this.live.geometry, slot.filling) !== index) continue;
+      if (slotIndexOf(this.live.geometry, slot.slotGeneration) !== index) continue;
       const isBegun = (slot.chain[0]?.blockSequence ?? Infinity) <= this.#due;
-      if (isBegun && slot.filling > (current?.filling ?? this.#flushed.slotSequence)) current = slot;
+      if (isBegun && slot.slotGeneration > (current?.slotGeneration ?? this.#flushed.slotSequence)) current = slot;
     }
     return current;
   }
 
-  /** Whether a new filling repeats sequences: a recovery did not find blocks that were handed out here. */
+  /** Whether a new slot generation repeats sequences: a recovery did not find blocks that were handed out here. */
   #rewinds(slot: LiveSlot): boolean {
-    return slot.filling !== this.#entered && slot.chain[0]?.blockSequence !== this.#due;
+    return slot.slotGeneration !== this.#entered && slot.chain[0]?.blockSequence !== this.#due;
   }
 
   /** A foreign or truncated file would look like the end of the log. */

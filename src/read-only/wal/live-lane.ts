@@ -10,7 +10,7 @@ import { ringBytes, type RingGeometry, slotBase, slotIndexOf } from '../../ring/
 import type { LaneStart } from '../../ring/producer.ts';
 import { walkBlock } from '../../wal/expand.ts';
 import { type Image, LiveSlot } from './live-slot.ts';
-import { fillingsOf, walkLog } from '../../wal/log-walk.ts';
+import { slotGenerationsOf, walkLog } from '../../wal/log-walk.ts';
 import { decide, FILE_TABLE, type FileDecision, type FileFacts } from '../../wal/recovery-table.ts';
 import {
   fileError,
@@ -90,7 +90,7 @@ export class LiveLane {
     if (!scans) return;
     for (const { file, copy } of files) await copy.load(file, flushed.slotSequence);
     // The file that would continue the log looks erased or flushed also if its first block is corrupt.
-    const last = Math.max(flushed.slotSequence, ...this.slots.map(({ filling }) => filling));
+    const last = Math.max(flushed.slotSequence, ...this.slots.map(({ slotGeneration }) => slotGeneration));
     const { file, copy } = files[slotIndexOf(this.geometry, last + 1)] as OpenSlot;
     if (copy.blocks.length === 0) await copy.load(file, flushed.slotSequence, false);
   }
@@ -135,7 +135,7 @@ export class LiveLane {
         if (then !== 'use') files.push({ file, problem: `${FILE_PROBLEMS[then]} (${label})` });
         usable.push(then === 'use' ? copy.blocks : []);
       }
-      const walk = await inSlices(walkLog(fillingsOf(usable, flushed.slotSequence), flushed.blockSequence + 1));
+      const walk = await inSlices(walkLog(slotGenerationsOf(usable, flushed.slotSequence), flushed.blockSequence + 1));
       const images = new Map(usable.flatMap((all, index) => all.map((block) => [block, this.slots[index]?.image])));
       for (const block of walk.blocks) walkBlock((images.get(block) as Image).bytes, block, visit);
       const blocks = walk.damages.map(({ slotSequence, blockSequence, position, label }) => ({

@@ -31,7 +31,7 @@ export class LiveSlot {
   readonly #allocate: () => Uint8Array;
   #image: Image | undefined;
   readonly #identity: ScanIdentity;
-  /** Of one filling, from its start and without a gap. They lie uncompressed in the image. */
+  /** Of one slot generation, from its start and without a gap. They lie uncompressed in the image. */
   #chain: FoundBlock[] = [];
   /** Where the chain ends in the image, and where the next write begins in the file. */
   #end = FIRST_BLOCK_POSITION;
@@ -41,7 +41,7 @@ export class LiveSlot {
   #last: { readonly position: number; readonly checksum: bigint } | undefined;
   /** Blocks behind a gap. Unless the writer fills it, they show a torn write or corruption. */
   #strays: FoundBlock[] = [];
-  /** How many calls of `advance` in a row have found nothing but an invalid block of the current filling. */
+  /** How many calls of `advance` in a row have found nothing but an invalid block of the current slot generation. */
   #stalls = 0;
   #hasMetInvalid = false;
 
@@ -61,9 +61,12 @@ export class LiveSlot {
     return this.#end - FIRST_BLOCK_POSITION;
   }
 
-  /** Gives up the copy, unless its chain is of a later filling than `flushedFilling`. Strays are known without it. */
-  release(flushedFilling: number, spares: SpareCopies): void {
-    if (this.#image === undefined || this.filling > flushedFilling) return;
+  /**
+   * Gives up the copy, unless its chain is of a later slot generation than `flushedSlotGeneration`. Strays are known
+   * without it.
+   */
+  release(flushedSlotGeneration: number, spares: SpareCopies): void {
+    if (this.#image === undefined || this.slotGeneration > flushedSlotGeneration) return;
     spares.giveBack(this.#image.bytes, this.heldBytes);
     this.#image = this.#last = undefined;
     this.#chain = [];
@@ -80,7 +83,7 @@ export class LiveSlot {
   }
 
   /** That of the chain; -1 without one. */
-  get filling(): number {
+  get slotGeneration(): number {
     return this.#chain[0]?.slotSequence ?? -1;
   }
 
@@ -90,9 +93,9 @@ export class LiveSlot {
   }
 
   /** Whether an unflushed block here is of a later write than block `missing`, which therefore was not merely torn. */
-  showsWritten(missing: number, flushedFilling: number): boolean {
+  showsWritten(missing: number, flushedSlotGeneration: number): boolean {
     const isLater = (block: FoundBlock | undefined): boolean =>
-      block !== undefined && block.slotSequence > flushedFilling && block.blockSequence > missing;
+      block !== undefined && block.slotSequence > flushedSlotGeneration && block.blockSequence > missing;
     const stray = this.#strays.at(-1);
     return isLater(this.#chain[0]) || (isLater(stray) && (stray?.writeStart ?? 0) > this.#end);
   }
@@ -103,49 +106,50 @@ export class LiveSlot {
   }
 
   /**
-   * Reads the whole file unless it is erased or flushed: fillings up to `flushedFilling`, here and in `advance`.
-   * Without `trustsHeader`, only an intact first block can show that.
+   * Reads the whole file unless it is erased or flushed: slot generations up to `flushedSlotGeneration`, here and in
+   * `advance`. Without `trustsHeader`, only an intact first block can show that.
    */
-  async load(file: FileHandle, flushedFilling: number, trustsHeader: boolean = true): Promise<void> {
-    const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
-    const looksUnused = filling === undefined ? HEADER.every((byte) => byte === 0) : filling <= flushedFilling;
-    if (!looksUnused || !(trustsHeader || beginsIntact(file))) await this.scan(file, flushedFilling);
+  async load(file: FileHandle, flushedSlotGeneration: number, trustsHeader: boolean = true): Promise<void> {
+    const slotGeneration = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
+    const looksUnused =
+      slotGeneration === undefined ? HEADER.every((byte) => byte === 0) : slotGeneration <= flushedSlotGeneration;
+    if (!looksUnused || !(trustsHeader || beginsIntact(file))) await this.scan(file, flushedSlotGeneration);
   }
 
   /** Reads the whole file, whatever its first block says. */
-  async scan(file: FileHandle, flushedFilling: number): Promise<void> {
+  async scan(file: FileHandle, flushedSlotGeneration: number): Promise<void> {
     const image = this.#memory();
-    const { fileBytes, touchedBytes } = await readUnflushed(file, image, flushedFilling);
-    await inSlices(this.advance(file, flushedFilling));
-    const identity = { ...this.#identity, flushedFilling };
+    const { fileBytes, touchedBytes } = await readUnflushed(file, image, flushedSlotGeneration);
+    await inSlices(this.advance(file, flushedSlotGeneration));
+    const identity = { ...this.#identity, flushedSlotGeneration };
     this.#strays = await inSlices(
       findBlocksSliced(image.subarray(0, fileBytes), identity, undefined, this.#end, touchedBytes),
     );
   }
 
   /** Finds the blocks behind a gap, as `scan` does, but in other memory, because the chain is in use. */
-  async lookBehind(file: FileHandle, flushedFilling: number, spares: SpareCopies): Promise<void> {
+  async lookBehind(file: FileHandle, flushedSlotGeneration: number, spares: SpareCopies): Promise<void> {
     const probe = new LiveSlot(() => spares.take(), this.#identity);
-    await probe.scan(file, flushedFilling).finally(() => probe.release(Infinity, spares));
+    await probe.scan(file, flushedSlotGeneration).finally(() => probe.release(Infinity, spares));
     this.#strays = probe.#strays;
   }
 
   /**
    * Reads the blocks that were written since. Returns whether there were any. `keeps`: the chain is in use, so a file
-   * that was reused is not read until `flushedFilling` covers the chain.
+   * that was reused is not read until `flushedSlotGeneration` covers the chain.
    */
-  *advance(file: FileHandle, flushedFilling: number, keeps = false): Sliced<boolean> {
+  *advance(file: FileHandle, flushedSlotGeneration: number, keeps = false): Sliced<boolean> {
     const stalls = this.#stalls;
     [this.#stalls, this.#hasMetInvalid] = [0, false];
-    const filling = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence ?? -1;
-    if (!(filling > flushedFilling)) return false;
-    if (filling !== this.filling) {
-      if (keeps && this.filling > flushedFilling) return false;
+    const slotGeneration = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence ?? -1;
+    if (!(slotGeneration > flushedSlotGeneration)) return false;
+    if (slotGeneration !== this.slotGeneration) {
+      if (keeps && this.slotGeneration > flushedSlotGeneration) return false;
       this.#chain = [];
       this.#end = this.#storedEnd = FIRST_BLOCK_POSITION;
     }
     const known = this.#chain.length;
-    for (let found = this.#next(file, filling); found !== undefined; found = this.#next(file, filling)) {
+    for (let found = this.#next(file, slotGeneration); found !== undefined; found = this.#next(file, slotGeneration)) {
       const { stored = found, ...block } = found;
       this.#chain.push(block);
       this.#end += blockBytes(block.payloadBytes);
@@ -164,16 +168,16 @@ export class LiveSlot {
     return bytes;
   }
 
-  #next(file: FileHandle, filling: number): FoundBlock | undefined {
-    const inWrite = this.#storedEnd < this.#end ? this.#readAt(file, filling, this.#storedEnd) : undefined;
-    return inWrite ?? this.#readAt(file, filling, this.#end);
+  #next(file: FileHandle, slotGeneration: number): FoundBlock | undefined {
+    const inWrite = this.#storedEnd < this.#end ? this.#readAt(file, slotGeneration, this.#storedEnd) : undefined;
+    return inWrite ?? this.#readAt(file, slotGeneration, this.#end);
   }
 
-  #readAt(file: FileHandle, filling: number, position: number): FoundBlock | undefined {
+  #readAt(file: FileHandle, slotGeneration: number, position: number): FoundBlock | undefined {
     const image = this.#memory();
     const header = headerAt(file, position);
     const length = BLOCK_HEADER_BYTES + (header?.payloadBytes ?? Infinity);
-    if (header?.slotSequence !== filling || position + length > image.length) return undefined;
+    if (header?.slotSequence !== slotGeneration || position + length > image.length) return undefined;
     // A compressed block may be stored where the image has the frames of its predecessors.
     const covered = image.slice(position, Math.min(position + length, this.#end));
     try {
@@ -182,7 +186,7 @@ export class LiveSlot {
       const { checksum } = readBlockHeader(viewOf(image), position);
       const block = blockAt(image, position, this.#identity);
       this.#hasMetInvalid ||= block === undefined;
-      if (block?.slotSequence !== filling) return undefined;
+      if (block?.slotSequence !== slotGeneration) return undefined;
       if (block.version > BLOCK_VERSION_MAX) throw fileError(file.path, 'F4', 'too-new');
       const due = (this.#chain[0] ?? block).blockSequence + this.#chain.length;
       if (block.position !== this.#end || block.blockSequence !== due) return undefined;

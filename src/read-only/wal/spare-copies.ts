@@ -7,7 +7,7 @@ import { MIB } from '../../limits/limits.ts';
 
 /** A second of polls. */
 export const IDLE_POLLS_MAX = 10;
-/** The copy of a smaller filling is freed: a light load must not keep the pages of an earlier burst. */
+/** The copy of a smaller slot generation is freed: a light load must not keep the pages of an earlier burst. */
 const USED_BYTES_MIN: number = MIB;
 
 export class SpareCopies {
@@ -20,12 +20,12 @@ export class SpareCopies {
     this.#slotBytes = slotBytes;
   }
 
-  /** It may hold blocks of flushed fillings. */
+  /** It may hold blocks of flushed slot generations. */
   take(): Uint8Array {
     return this.#spares.pop()?.bytes ?? new Uint8Array(this.#slotBytes);
   }
 
-  /** `usedBytes`: of its last filling. */
+  /** `usedBytes`: of its last slot generation. */
   giveBack(bytes: Uint8Array, usedBytes: number): void {
     if (usedBytes < USED_BYTES_MIN) releaseMemory(bytes);
     else this.#spares.push({ bytes, keptAt: this.#polls });

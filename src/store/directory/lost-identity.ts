@@ -63,7 +63,7 @@ function objectBelow(fileSystem: FileSystem, folder: string): string | undefined
   return undefined;
 }
 
-/** A slot file that was written to: every filling begins at the same place, which is zeros at birth. */
+/** A slot file that was written to: every slot generation begins at the same place, which is zeros at birth. */
 function writtenSlot(fileSystem: FileSystem, folder: string): string | undefined {
   if (fileSystem.statSync(folder) === undefined) return undefined;
   const page = new Uint8Array(PAGE_BYTES);

@@ -65,7 +65,7 @@ export const CLAIM_BYTES: number = Int32Array.BYTES_PER_ELEMENT;
 export type ProducerRequest =
   /** The handle has arrived. Told. */
   | { readonly type: 'attached' }
-  /** A filling ended. Told. */
+  /** A slot generation ended. Told. */
   | { readonly type: 'sealed' }
   /** Asks for a stream; answered with `GrantedStream`. */
   | { readonly type: 'stream'; readonly name: string; readonly options: OpenStreamOptions }
@@ -78,16 +78,16 @@ export type ProducerRequest =
       readonly refusals: readonly (readonly [string, RefusalState])[];
       readonly gaps: ReadonlyMap<string, readonly IdRange[]>;
     }
-  /** Gives a stream back; everything appended to it is durable, and its filling has ended. */
+  /** Gives a stream back; everything appended to it is durable, and its slot generation has ended. */
   | { readonly type: 'release'; readonly streamId: number }
-  /** Gives everything back; everything appended is durable, and the last filling has ended. */
+  /** Gives everything back; everything appended is durable, and the last slot generation has ended. */
   | { readonly type: 'close' };
 
 /** From the store's thread to the producer's. */
 export type StoreRequest =
-  /** A filling is in a segment. Told. */
+  /** A slot generation is in a segment. Told. */
   | { readonly type: 'released'; readonly slotSequence: number }
-  /** Ends the filling; answered when everything appended before is durable. With `due`, it is only told. */
+  /** Ends the slot generation; answered when everything appended before is durable. With `due`, it is only told. */
   | { readonly type: 'seal'; readonly due?: FlushReason }
   /** The store closes: no appends any more, then as `seal`. */
   | { readonly type: 'closing' }

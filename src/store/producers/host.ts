@@ -26,7 +26,7 @@ import { LaneView } from './lane-view.ts';
 export interface ServedLane extends FlushLane {
   /** Where its log goes on. */
   start: LaneStart;
-  /** Fillings up to this one are free. */
+  /** Slot generations up to this one are free. */
   released: number;
 }
 
@@ -114,12 +114,12 @@ export class ProducerHost {
     return this.#held.size;
   }
 
-  /** Fillings that are not in segments yet. */
+  /** Slot generations that are not in segments yet. */
   get slotsInUse(): number {
-    return this.view.slotSequence - this.#options.lane.released - (this.view.isFilling ? 0 : 1);
+    return this.view.slotSequence - this.#options.lane.released - (this.view.holdsBlocks ? 0 : 1);
   }
 
-  /** A filling is in a segment. */
+  /** A slot generation is in a segment. */
   release(slot: SealedSlot): void {
     this.view.memtable.dropThrough(slot.slotSequence);
     this.#options.lane.released = slot.slotSequence;
@@ -128,8 +128,8 @@ export class ProducerHost {
 
   /** Where the log goes on when all of it is in segments. */
   get cleanStart(): LaneStart | undefined {
-    const { slotSequence, nextBlock, isFilling } = this.view;
-    const isClean = this.view.caughtUp && !isFilling && this.#options.lane.released === slotSequence - 1;
+    const { slotSequence, nextBlock, holdsBlocks } = this.view;
+    const isClean = this.view.caughtUp && !holdsBlocks && this.#options.lane.released === slotSequence - 1;
     return isClean ? { slotSequence, blockSequence: nextBlock } : undefined;
   }
 
@@ -161,9 +161,9 @@ export class ProducerHost {
     if (this.#held.has(streamId)) this.#calls.tell({ type: 'configured', streamId, maxAge });
   }
 
-  /** Asks the producer to end its filling, without waiting for a thread that may be busy. */
+  /** Asks the producer to end its slot generation, without waiting for a thread that may be busy. */
   sealSoon(reason: FlushReason): void {
-    if (this.#ending === undefined && this.view.isFilling) this.#calls.tell({ type: 'seal', due: reason });
+    if (this.#ending === undefined && this.view.holdsBlocks) this.#calls.tell({ type: 'seal', due: reason });
   }
 
   /** As `Lane.earlierAppends`. The producer's thread may be busy, so it is asked only if the ring cannot tell. */
@@ -290,21 +290,21 @@ export class ProducerHost {
   }
 
   async #release(streamId: number): Promise<void> {
-    // A producer that died may have left tracking of the stream in a filling that has not ended.
+    // A producer that died may have left tracking of the stream in a slot generation that has not ended.
     if (this.#ending !== undefined) return this.#ending;
     this.look();
     await this.#options.flush.drain();
     this.#giveBack(streamId);
   }
 
-  /** All of the lane is durable and in fillings that have ended. */
+  /** All of the lane is durable and in slot generations that have ended. */
   async #end(): Promise<void> {
     this.look();
     await this.#options.flush.drain();
     for (const streamId of [...this.#held.keys()]) this.#giveBack(streamId);
     const { lane } = this.#options;
     lane.start = { slotSequence: this.view.slotSequence, blockSequence: this.view.nextBlock };
-    assert(!this.view.isFilling && lane.released === lane.start.slotSequence - 1, 'a lane ends empty');
+    assert(!this.view.holdsBlocks && lane.released === lane.start.slotSequence - 1, 'a lane ends empty');
     this.#over = true;
     this.view.words.wake();
     this.#options.ended();
@@ -322,7 +322,7 @@ export class ProducerHost {
       this.look();
     }
     if (this.#failure !== undefined) return;
-    this.view.endFilling();
+    this.view.endSlotGeneration();
     doorbell.ring();
     await this.#end();
   }

@@ -1,7 +1,7 @@
 /**
  * Another thread's lane as the store's thread sees it: its durable blocks, one after the other, read in place from the
- * shared ring. Gives readers a memtable of them, and the flush the fillings that have ended. It relies on the ring
- * alone, so it finds all that is durable also when the producer's thread has died.
+ * shared ring. Gives readers a memtable of them, and the flush the slot generations that have ended. It relies on the
+ * ring alone, so it finds all that is durable also when the producer's thread has died.
  */
 import { assert } from '../../base/assert.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -17,7 +17,7 @@ import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 export interface LaneViewObserver {
   /** A frame is durable; it lies at `at`. */
   frame(header: FrameHeader, view: DataView, at: number): void;
-  /** A filling has ended, and all of it is durable. */
+  /** A slot generation has ended, and all of it is durable. */
   ended(slot: SealedSlot): void;
 }
 
@@ -59,13 +59,13 @@ export class LaneView {
     return this.#nextBlock;
   }
 
-  /** The filling that the next block is in. */
+  /** The slot generation that the next block is in. */
   get slotSequence(): number {
     return this.#slotSequence;
   }
 
-  /** Whether that filling holds blocks. */
-  get isFilling(): boolean {
+  /** Whether that slot generation holds blocks. */
+  get holdsBlocks(): boolean {
     return this.#position > FIRST_BLOCK_POSITION;
   }
 
@@ -80,28 +80,28 @@ export class LaneView {
     for (;;) {
       const end = this.words.slotEnd(slotIndexOf(this.#geometry, this.#slotSequence), this.#slotSequence);
       assert(end !== RECYCLED, 'a slot is recycled only after it was released here');
-      if (end !== NOT_ENDED && this.#position >= end) this.#nextFilling();
+      if (end !== NOT_ENDED && this.#position >= end) this.#nextSlotGeneration();
       else if (this.#nextBlock === durable) return;
       else this.#takeBlock();
     }
   }
 
-  /** Ends the filling in the place of a producer that is gone. Everything it has closed was seen. */
-  endFilling(): void {
-    assert(this.caughtUp, 'a filling ends behind its last block');
-    if (!this.isFilling) return;
+  /** Ends the slot generation in the place of a producer that is gone. Everything it has closed was seen. */
+  endSlotGeneration(): void {
+    assert(this.caughtUp, 'a slot generation ends behind its last block');
+    if (!this.holdsBlocks) return;
     const sequence = this.#slotSequence;
     this.words.setReason(slotIndexOf(this.#geometry, sequence), 'recovery');
     this.words.publishSlotEnd(slotIndexOf(this.#geometry, sequence), sequence, this.#position);
     this.look();
   }
 
-  /** Ends the filling behind its last durable block. The WAL worker has ended: nothing more becomes durable. */
+  /** Ends the slot generation behind its last durable block. The WAL worker has ended: nothing more becomes durable. */
   endDurable(): void {
     this.look();
-    if (!this.isFilling) return;
+    if (!this.holdsBlocks) return;
     this.words.setReason(slotIndexOf(this.#geometry, this.#slotSequence), 'recovery');
-    this.#nextFilling();
+    this.#nextSlotGeneration();
   }
 
   #takeBlock(): void {
@@ -119,9 +119,9 @@ export class LaneView {
     this.#nextBlock += 1;
   }
 
-  #nextFilling(): void {
+  #nextSlotGeneration(): void {
     const ended = { slotSequence: this.#slotSequence, endPosition: this.#position, lastBlock: this.#nextBlock - 1 };
-    this.#positions.endFilling(this.#position);
+    this.#positions.endSlotGeneration(this.#position);
     this.#slotSequence += 1;
     this.#position = FIRST_BLOCK_POSITION;
     this.#observer.ended(ended);

@@ -124,7 +124,7 @@ export class Producers {
     return holder !== undefined && holder.moving === undefined;
   }
 
-  /** Whether nothing was appended to the filling of the store's own lane. */
+  /** Whether nothing was appended to the slot generation of the store's own lane. */
   ownIsEmpty(): boolean {
     return this.#host.own().producer.slotUsedBytes === 0;
   }
@@ -153,13 +153,13 @@ export class Producers {
     const holder = this.#holders.get(stream.streamId);
     if (holder === undefined) return this.#host.own().appendTracking(stream, source);
     const again = (): Promise<void> => this.track(stream, source);
-    // In the lane that the stream leaves, it could come behind the stream's last filling.
+    // In the lane that the stream leaves, it could come behind the stream's last slot generation.
     const passing = holder.moving ?? holder.untold ?? holder.host.returning(stream.streamId);
     if (passing !== undefined) return passing.then(again, again);
     return holder.host.track(stream.streamId, source);
   }
 
-  /** A filling of a producer is in a segment. */
+  /** A slot generation of a producer is in a segment. */
   released(lane: number, slot: SealedSlot): void {
     this.#lanes.get(lane)?.host?.release(slot);
   }

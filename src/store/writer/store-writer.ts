@@ -16,7 +16,7 @@ export interface StoreWriter {
   memoryOf(streamId: number): UnflushedMemory;
   /** What a slot holds unless a batch makes it grow. */
   readonly usualSlotBytes: number;
-  /** Called when a filling is committed. The store sets it. */
+  /** Called when a slot generation is committed. The store sets it. */
   onCommitted: () => void;
   /** Without a WAL: uploads what is appended without waiting for the interval, until `appends` settles. */
   hurry?(appends: Promise<unknown>): void;

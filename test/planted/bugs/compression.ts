@@ -34,7 +34,7 @@ export const COMPRESSION_BUGS: readonly PlantedBug[] = [
     source: `if (this.#load(OWNERS + index) > flushed) continue;`,
     replacement: `if (this.#load(OWNERS + index) > flushed + 1) continue;`,
     breaks: 'compressed blocks stay as they are until they are written and flushed',
-    caughtBy: test('ring/compressed-areas', 'a filling keeps its area'),
+    caughtBy: test('ring/compressed-areas', 'a slot generation keeps its area'),
   },
   {
     name: 'compressed areas never released',

@@ -30,7 +30,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
-    name: 'fillings committed out of order',
+    name: 'slot generations committed out of order',
     file: SCHEDULER,
     source: `void this.#commits.take(async () => {`,
     replacement: `void ((commit: () => Promise<void>) => {
@@ -114,7 +114,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     breaks: 'readers never see a record that a crash could still take',
     caughtBy: test(
       'memtable/memtable',
-      'answers as arrays of records would, while blocks become durable and fillings are flushed',
+      'answers as arrays of records would, while blocks become durable and slot generations are flushed',
     ),
   },
   {
@@ -164,12 +164,12 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
-    name: 'filling left out of the segment that it waited for',
-    file: 'src/flush/held-fillings.ts',
+    name: 'slot generation left out of the segment that it waited for',
+    file: 'src/flush/held-slot-generations.ts',
     source: `this.#held.splice(0)`,
     replacement: `this.#held.splice(0, 1)`,
     breaks: 'what a slot held is in a segment before the slot is used again',
-    caughtBy: test('flush/held-fillings', 'fillings of many streams go in pairs'),
+    caughtBy: test('flush/held-slot-generations', 'slot generations of many streams go in pairs'),
   },
   {
     name: "flushes of the application's thread not added up",

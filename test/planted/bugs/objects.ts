@@ -80,7 +80,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     breaks: 'without a WAL an append is acknowledged when its object is committed',
     caughtBy: test(
       'append/commit-durability',
-      'are acknowledged when their filling is committed and not before, at the offsets that it was given',
+      'are acknowledged when their slot generation is committed and not before, at the offsets that it was given',
     ),
   },
   {
@@ -91,7 +91,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     breaks: 'an append answers the offset that the coordinator has assigned',
     caughtBy: test(
       'append/commit-durability',
-      'are acknowledged when their filling is committed and not before, at the offsets that it was given',
+      'are acknowledged when their slot generation is committed and not before, at the offsets that it was given',
     ),
   },
   {

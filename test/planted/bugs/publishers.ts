@@ -19,7 +19,7 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'later object passes the ids of a conflict',
-    file: 'src/store/writer/filling-commit.ts',
+    file: 'src/store/writer/slot-generation-commit.ts',
     source: `{ ...claim, ...REFUTED }`,
     replacement: `claim`,
     breaks: HELD_BACK,

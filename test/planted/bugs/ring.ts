@@ -19,7 +19,10 @@ export const RING_BUGS: readonly PlantedBug[] = [
     source: `if (this.isFull) return false;`,
     replacement: `if (this.#slotSequence - this.geometry.slots - 1 > this.#released) return false;`,
     breaks: 'a slot is overwritten only after its records are in segments',
-    caughtBy: test('ring/producer', 'is full until the oldest filling is released, and loses nothing meanwhile'),
+    caughtBy: test(
+      'ring/producer',
+      'is full until the oldest slot generation is released, and loses nothing meanwhile',
+    ),
   },
   {
     name: 'block published before its header',
@@ -58,11 +61,11 @@ export const RING_BUGS: readonly PlantedBug[] = [
     caughtBy: test('ring/lane-words', 'wake who waits for durability, and do not let anybody wait for what is durable'),
   },
   {
-    name: 'end of another filling taken for this one',
+    name: 'end of another slot generation taken for this one',
     file: WORDS,
-    source: `if (pages === 0 || ahead >= FILLINGS / 2) return NOT_ENDED;`,
+    source: `if (pages === 0 || ahead >= SLOT_GENERATIONS / 2) return NOT_ENDED;`,
     replacement: `if (pages === 0) return NOT_ENDED;`,
-    breaks: 'the WAL worker writes each filling to its end, whoever is how far ahead',
-    caughtBy: test('ring/lane-words', 'tell the end of a filling from the ends of older and younger ones'),
+    breaks: 'the WAL worker writes each slot generation to its end, whoever is how far ahead',
+    caughtBy: test('ring/lane-words', 'tell the end of a slot generation from the ends of older and younger ones'),
   },
 ];

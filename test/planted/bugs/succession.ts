@@ -51,8 +51,8 @@ export const SUCCESSION_BUGS: readonly PlantedBug[] = [
   {
     name: 'successor believes a stale marker',
     file: 'src/wal/clean-mark.ts',
-    source: `filling >= start.slotSequence`,
-    replacement: `filling > start.slotSequence`,
+    source: `slotGeneration >= start.slotSequence`,
+    replacement: `slotGeneration > start.slotSequence`,
     breaks: STALE_MARK,
     caughtBy: test(STALE, 'find the records behind a stale marker'),
   },

@@ -24,7 +24,7 @@ const PRODUCER = 0;
 const CONSUMER = 1;
 const GEOMETRY: RingGeometry = { slots: 2, slotBytes: 64 * 1024 };
 const IDENTITY = { lane: 0, storeId: new Uint8Array(16).fill(7) };
-/** The words wrap on the way: the low bits of fillings, and the low 32 bits of blocks. */
+/** The words wrap on the way: the low bits of slot generations, and the low 32 bits of blocks. */
 const START = { slotSequence: 2 ** 14 - 1, blockSequence: 2 ** 32 - 1 };
 const STREAM_ID = 1;
 /** What a block leaves at its beginning. */
@@ -32,8 +32,8 @@ const HEAD_BYTES = 128;
 
 /**
  * What the producer does: `block` appends a frame and publishes it, `park` leaves its block open instead, `seal` ends
- * the filling, `release` waits until the oldest sealed filling is durable and frees it, `settle` waits until
- * everything is durable.
+ * the slot generation, `release` waits until the oldest sealed slot generation is durable and frees it, `settle` waits
+ * until everything is durable.
  */
 export type Action = 'block' | 'park' | 'seal' | 'release' | 'settle';
 
@@ -234,7 +234,7 @@ class Program {
       const base = slotBase(GEOMETRY, slotSequence);
       const image = this.#memory.bytes.subarray(base, base + GEOMETRY.slotBytes);
       const found = findBlocks(image, IDENTITY).filter((block) => block.slotSequence === slotSequence);
-      // Of a filling whose slot was given away, the younger one's blocks lie there.
+      // Of a slot generation whose slot was given away, the younger one's blocks lie there.
       if (!this.#slots.has(slotSequence + GEOMETRY.slots)) assert.equal(found.length, blocks, 'checksums hold');
     }
   }

@@ -6,9 +6,9 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   'a disk that fails at once': { actions: ['block', 'settle'], failAt: 0 },
   'a parked block that both want': { actions: ['park', 'park', 'block'] },
   'parked blocks that the producer waits for': { actions: ['park', 'settle', 'park', 'settle'] },
-  'a filling that ends': { actions: ['block', 'seal'] },
+  'a slot generation that ends': { actions: ['block', 'seal'] },
   'two blocks, and a wait for both': { actions: ['block', 'block', 'settle'] },
-  'a filling that ends between two blocks': { actions: ['block', 'seal', 'block'] },
+  'a slot generation that ends between two blocks': { actions: ['block', 'seal', 'block'] },
   'a slot that is used again': { actions: ['block', 'seal', 'block', 'seal', 'release', 'block'] },
   'a worker that rests while its slot is filled again': {
     actions: ['block', 'seal', 'release', 'block', 'seal', 'block', 'block', 'seal'],

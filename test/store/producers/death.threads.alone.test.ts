@@ -26,7 +26,7 @@ const STREAM = 7;
 /** What has to happen happens within a few turns of the event loop; the rest is for a wake-up that is slow. */
 const TURNS_MAX = 2_000;
 
-/** Steps of the thread up to its death. Fillings end with a seal of their own, or in a reservation. */
+/** Steps of the thread up to its death. Slot generations end with a seal of their own, or in a reservation. */
 const STEPS: readonly ((lane: SteppedLane) => void)[] = [
   (lane) => void lane.append(STREAM, 'open'),
   (lane) => lane.producer.park(),

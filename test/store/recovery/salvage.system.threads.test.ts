@@ -44,7 +44,7 @@ function overwrite(path: string, position: number, bytes: Uint8Array): void {
 test('a damaged block is refused by name, skipped by a salvage, and its offsets are never given out again', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
-  // The second filling lies in slot 1; its fourth block holds record 8 of both streams.
+  // The second slot generation lies in slot 1; its fourth block holds record 8 of both streams.
   const path = folder.path('wal', 'lane-000-slot-001.wal');
   overwrite(path, 4 * 4096 + 100, Buffer.alloc(8, 0xee));
   await assert.rejects(folder.open({ wal: WAL }), coded('ERR_MILLRACE_WAL_CORRUPT', 'slot-001', 'salvage: true'));
@@ -90,7 +90,7 @@ test('a stream whose truncation is lost goes on where its next record says, and 
     await stream.append('new 1');
     await stream.append('new 2');
   });
-  // The second block of the second filling holds the truncation.
+  // The second block of the second slot generation holds the truncation.
   overwrite(folder.path('wal', 'lane-000-slot-001.wal'), 2 * 4096 + 100, Buffer.alloc(8, 0xee));
   const store = await folder.open({ wal: WAL, salvage: true });
   const stream = await store.stream('a');

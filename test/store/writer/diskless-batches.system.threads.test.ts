@@ -5,7 +5,7 @@ import { suite, test, type TestContext } from 'node:test';
 import type { Coordinator } from '../../../src/coordinator/coordinator.ts';
 import { MillraceError, open, type OpenOptions, restore, type Store, type Stream } from '../../../src/index.ts';
 import { MIB, REFERENCES_MAX } from '../../../src/limits/limits.ts';
-import { FILLING_ENTRIES_MAX } from '../../../src/tracking/shared-filling.ts';
+import { SLOT_GENERATION_ENTRIES_MAX } from '../../../src/tracking/shared-slot-generation.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { sharedStores } from '../../support/shared-stores.ts';
 import { collect, StoreFolder } from '../../support/test-store.ts';
@@ -110,7 +110,7 @@ suite('conditional appends without a WAL', () => {
   test('very many at once are spread over objects with a bounded number of runs', async (t) => {
     const store = await new StoreFolder(t).open(UNHURRIED);
     const stream = await store.stream('s');
-    const offsets = Array.from({ length: FILLING_ENTRIES_MAX + 10 }, (_, index) => index);
+    const offsets = Array.from({ length: SLOT_GENERATION_ENTRIES_MAX + 10 }, (_, index) => index);
     const told = Promise.all(offsets.map((expectedOffset) => stream.append('v', { expectedOffset })));
     await store.flush();
     assert.deepEqual(await told, offsets);

@@ -58,7 +58,7 @@ test('what an opening flushes after a crash is little in all, or takes a worker'
   writeFileSync(outage, '');
   const values = numbered(14, 'x'.repeat(MIB / 10));
   await (await store.stream('a')).appendMany(values);
-  // As a kill would leave it, with fillings of which each by itself is little.
+  // As a kill would leave it, with slot generations of which each by itself is little.
   const dir = join(folder.parent, 'killed');
   copyOpenStore(folder.dir, dir);
   rmSync(outage);

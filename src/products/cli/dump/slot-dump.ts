@@ -1,4 +1,4 @@
-/** A slot file of the write-ahead log: its header, and every valid block in it, of whatever filling. */
+/** A slot file of the write-ahead log: its header, and every valid block in it, of whatever slot generation. */
 import { PAGE_BYTES, viewOf } from '../../../base/bytes.ts';
 import { xxh64 } from '../../../codec/checksum.ts';
 import { SLOT_BYTES_MAX } from '../../../limits/limits.ts';

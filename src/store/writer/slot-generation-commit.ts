@@ -1,7 +1,7 @@
 /**
- * The way of a sealed filling into a store without a WAL. That is one commit, unless a publisher has reached some of
- * its ids through another process. The coordinator then refuses their runs, which are flushed again without duplicates
- * and conflicting records before any later filling is committed.
+ * The way of a sealed slot generation into a store without a WAL. That is one commit, unless a publisher has reached
+ * some of its ids through another process. The coordinator then refuses their runs, which are flushed again without
+ * duplicates and conflicting records before any later slot generation is committed.
  */
 import { deletedBeforeCommit, type RunOutcome, type RunOutcomes } from '../../append/commit-durability.ts';
 import { DUPLICATE, isDuplicate } from '../../append/durability.ts';
@@ -14,16 +14,16 @@ import type { FlushedRun } from '../../flush/flush-job.ts';
 import type { KeptRange, KeptRuns } from '../../flush/kept-frames.ts';
 import type { LocalBatch } from '../../flush/local-batches.ts';
 import type { LocalClaims } from '../../flush/local-claims.ts';
-import type { LocalFilling } from '../../flush/scheduler.ts';
-import type { FillingClaim, FillingNotes } from '../../tracking/shared-filling.ts';
-import type { FillingResends, RefusedClaims } from '../../publishers/diskless/resends.ts';
+import type { LocalSlotGeneration } from '../../flush/scheduler.ts';
+import type { SlotGenerationClaim, SlotGenerationNotes } from '../../tracking/shared-slot-generation.ts';
+import type { SlotGenerationResends, RefusedClaims } from '../../publishers/diskless/resends.ts';
 
 type Range = Pick<KeptRange, 'from' | 'to'>;
 
 /** The records of a run that are not known to be duplicates, by their offsets in the ring. */
 interface Content {
   readonly ranges: readonly KeptRange[];
-  readonly claims: readonly FillingClaim[];
+  readonly claims: readonly SlotGenerationClaim[];
 }
 
 /** The records of one claim that are left out. They are duplicates, unless the claim is refused. */
@@ -36,11 +36,11 @@ interface Dropped {
 /** Makes a claim that every coordinator refuses, since the publisher has a mark. */
 const REFUTED = { previousId: undefined, firstId: 0 } as const;
 
-export class FillingCommit implements LocalFilling {
+export class SlotGenerationCommit implements LocalSlotGeneration {
   batches: readonly LocalBatch[];
   kept: KeptRuns | undefined;
-  readonly #notes: FillingNotes;
-  readonly #resends: FillingResends;
+  readonly #notes: SlotGenerationNotes;
+  readonly #resends: SlotGenerationResends;
   readonly #lane: Pick<Lane, 'countDuplicates'>;
   #claims: LocalClaims;
   /** By `keyOf` the stream and the claim's offset. */
@@ -49,7 +49,7 @@ export class FillingCommit implements LocalFilling {
   /** Of the runs that were refused, by `keyOf` their stream and start. A run keeps its start. */
   readonly #contents = new Map<string, Content>();
 
-  constructor(notes: FillingNotes, resends: FillingResends, lane: Pick<Lane, 'countDuplicates'>) {
+  constructor(notes: SlotGenerationNotes, resends: SlotGenerationResends, lane: Pick<Lane, 'countDuplicates'>) {
     this.#claims = notes.claims;
     this.batches = notes.batches;
     this.#notes = notes;
@@ -137,7 +137,7 @@ export class FillingCommit implements LocalFilling {
       const { streamId, localOffset } = run;
       const content = this.#contentOf(run);
       const holes: Range[] = [];
-      const claims: FillingClaim[] = [];
+      const claims: SlotGenerationClaim[] = [];
       for (const claim of content.claims) {
         const key = keyOf(streamId, claim.reference);
         const rest = this.#restOf(streamId, claim, lastIds.get(key), holes);
@@ -161,7 +161,12 @@ export class FillingCommit implements LocalFilling {
   }
 
   /** What is flushed again of a claim. Its other records are added to `holes`. */
-  #restOf(streamId: number, claim: FillingClaim, lastId: number | undefined, holes: Range[]): FillingClaim | undefined {
+  #restOf(
+    streamId: number,
+    claim: SlotGenerationClaim,
+    lastId: number | undefined,
+    holes: Range[],
+  ): SlotGenerationClaim | undefined {
     const refused = this.#resends.conflict(streamId, claim.reference);
     const count = holes.length;
     const rest = claimAfter(claim, refused === undefined ? lastId : Infinity, holes);
@@ -182,7 +187,11 @@ export class FillingCommit implements LocalFilling {
 }
 
 /** The claim of the records above `previousId`, if there are any. The others are added to `holes`. */
-function claimAfter(claim: FillingClaim, previousId: number | undefined, holes: Range[]): FillingClaim | undefined {
+function claimAfter(
+  claim: SlotGenerationClaim,
+  previousId: number | undefined,
+  holes: Range[],
+): SlotGenerationClaim | undefined {
   const spans = claim.spans.flatMap(({ firstId, offset, records }) => {
     const stored = Math.max(0, Math.min(records, (previousId ?? -1) - firstId + 1));
     if (stored > 0) holes.push({ from: offset, to: offset + stored });

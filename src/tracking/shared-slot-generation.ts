@@ -1,13 +1,15 @@
-/** What the open filling of a store without a WAL holds besides records: publishers' claims and atomic batches. */
+/**
+ * What the open slot generation of a store without a WAL holds besides records: publishers' claims and atomic batches.
+ */
 import type { PublisherClaim } from '../coordinator/coordinator.ts';
 import type { LocalBatch } from '../flush/local-batches.ts';
 import type { Mutable } from '../record/run-columns.ts';
 
 /**
- * Streams and offsets of the batches in one filling, unless it has only one. Each makes up to two runs, and the limit
- * also keeps the coordinator's transaction short.
+ * Streams and offsets of the batches in one slot generation, unless it has only one. Each makes up to two runs, and the
+ * limit also keeps the coordinator's transaction short.
  */
-export const FILLING_ENTRIES_MAX = 16_384;
+export const SLOT_GENERATION_ENTRIES_MAX = 16_384;
 
 /** Records whose publishing ids and local offsets are both consecutive. */
 interface IdSpan {
@@ -17,25 +19,25 @@ interface IdSpan {
 }
 
 /** A frame names only its last id, which is too little to find the duplicates in it. */
-export interface FillingClaim extends PublisherClaim {
+export interface SlotGenerationClaim extends PublisherClaim {
   readonly spans: IdSpan[];
 }
 
-/** What the commit of a filling needs. */
-export interface FillingNotes {
-  readonly claims: ReadonlyMap<number, readonly FillingClaim[]>;
+/** What the commit of a slot generation needs. */
+export interface SlotGenerationNotes {
+  readonly claims: ReadonlyMap<number, readonly SlotGenerationClaim[]>;
   readonly batches: readonly LocalBatch[];
 }
 
-export class SharedFilling {
+export class SharedSlotGeneration {
   readonly #seal: () => void;
-  #claims = new Map<number, FillingClaim[]>();
+  #claims = new Map<number, SlotGenerationClaim[]>();
   /** Those of each stream's last run, by reference. */
-  readonly #openClaims = new Map<number, Map<string, Mutable<FillingClaim>>>();
+  readonly #openClaims = new Map<number, Map<string, Mutable<SlotGenerationClaim>>>();
   #batches: LocalBatch[] = [];
   #entries = 0;
 
-  /** `seal` ends the filling, which calls `take`. */
+  /** `seal` ends the slot generation, which calls `take`. */
   constructor(seal: () => void) {
     this.#seal = seal;
   }
@@ -67,9 +69,9 @@ export class SharedFilling {
     this.#claims.getOrInsert(streamId, []).push(claim);
   }
 
-  /** Ends the filling unless it can take a batch with so many streams and offsets. */
+  /** Ends the slot generation unless it can take a batch with so many streams and offsets. */
   makeRoom(entries: number): void {
-    if (this.#entries > 0 && this.#entries + entries > FILLING_ENTRIES_MAX) this.#seal();
+    if (this.#entries > 0 && this.#entries + entries > SLOT_GENERATION_ENTRIES_MAX) this.#seal();
   }
 
   add(batch: LocalBatch, entries: number): void {
@@ -78,8 +80,8 @@ export class SharedFilling {
     for (const { streamId } of batch.parts) this.#openClaims.delete(streamId);
   }
 
-  /** The filling has ended, and the next one is open. */
-  take(): FillingNotes {
+  /** The slot generation has ended, and the next one is open. */
+  take(): SlotGenerationNotes {
     const notes = { claims: this.#claims, batches: this.#batches };
     this.#claims = new Map();
     this.#openClaims.clear();

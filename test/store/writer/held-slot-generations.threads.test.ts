@@ -1,4 +1,4 @@
-/** What becomes of records whose filling waits for the next one before it is flushed. */
+/** What becomes of records whose slot generation waits for the next one before it is flushed. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import type { Store, Stream } from '../../../src/index.ts';
@@ -47,7 +47,7 @@ async function turns(): Promise<void> {
   for (let turn = 0; turn < 200; turn += 1) await new Promise(setImmediate);
 }
 
-test('two fillings with the same streams become one segment, with a run of each stream', async (t) => {
+test('two slot generations with the same streams become one segment, with a run of each stream', async (t) => {
   const subject = await start(t);
   await append(subject, 10);
   await turns();
@@ -64,7 +64,7 @@ test('two fillings with the same streams become one segment, with a run of each 
   }
 });
 
-test('a filling that nothing comes after is flushed when it is old', async (t) => {
+test('a slot generation that nothing comes after is flushed when it is old', async (t) => {
   const subject = await start(t);
   await append(subject, 7);
   await turns();
@@ -74,7 +74,7 @@ test('a filling that nothing comes after is flushed when it is old', async (t) =
   assert.deepEqual(subject.segments, [7]);
 });
 
-test('a filling that waits is flushed by flush() and by closing', async (t) => {
+test('a slot generation that waits is flushed by flush() and by closing', async (t) => {
   const subject = await start(t);
   await append(subject, 7);
   await subject.store.flush();
@@ -86,7 +86,7 @@ test('a filling that waits is flushed by flush() and by closing', async (t) => {
   assert.deepEqual(subject.segments, [7, 7]);
 });
 
-test('a cut into a filling that waits leaves what is below it, and what came after', async (t) => {
+test('a cut into a slot generation that waits leaves what is below it, and what came after', async (t) => {
   const subject = await start(t);
   const [stream, other] = subject.streams as [Stream, Stream];
   await append(subject, 7);
@@ -100,7 +100,7 @@ test('a cut into a filling that waits leaves what is below it, and what came aft
   assert.equal((await texts(other.read())).length, 3);
 });
 
-test('power that is lost at any step of a flush of two fillings takes nothing that was acknowledged', async (t) => {
+test('power that is lost at any step of a flush of two slot generations takes nothing that was acknowledged', async (t) => {
   const subject = await start(t);
   await append(subject, 7);
   const moments: DiskSnapshot[] = [];
