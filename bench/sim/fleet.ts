@@ -10,7 +10,7 @@ import { layOut } from '../../src/compaction/job/layout-planner.ts';
 import { findJobs } from '../../src/compaction/plan/plan.ts';
 import { CLEANER_INTERVAL } from '../../src/compaction/view/grace.ts';
 import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
-import { cutSteps, fitsOneStep, InputRuns } from '../../src/compaction/job/step-planner.ts';
+import { splitIntoSteps, fitsOneStep, InputRuns } from '../../src/compaction/job/step-planner.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import { commitJob } from '../../src/coordinator/commands/commit-job.ts';
 import { commitObject } from '../../src/coordinator/commands/commit-object.ts';
@@ -170,7 +170,7 @@ export class Fleet {
     if (fitsOneStep(inputs, limits)) return [plan];
     const state = this.#state;
     const runs = inputs.map((input) => new InputRuns(input).add(runsOfObject(state, state.findObject(input.key))));
-    return atOnce(cutSteps(plan, runs, limits));
+    return atOnce(splitIntoSteps(plan, runs, limits));
   }
 
   /** `steps`: those that the job of this lane has left. */

@@ -1,5 +1,5 @@
 /**
- * Requests that the production code sends to S3: how the writer cuts an object into parts, how a rewrite reads its
+ * Requests that the production code sends to S3: how the writer splits an object into parts, how a rewrite reads its
  * inputs, and how a reader gets at a run. Pure, from sizes alone.
  */
 import { AHEAD_READ_BYTES, planJob, readRequests, spanOf } from '../../src/compaction/rewrite/job-memory.ts';

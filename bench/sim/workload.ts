@@ -137,7 +137,7 @@ export function chunksOf(bytes: number): number {
   return Math.max(1, Math.ceil(bytes / CHUNK_STORED_BYTES));
 }
 
-/** The footer takes the rest; an object above its size would be cut into parts. */
+/** The footer takes the rest; an object above its size would be split into parts. */
 const FILL = 0.98;
 
 export interface MadeObject {

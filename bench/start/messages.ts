@@ -26,7 +26,7 @@ export function encodeMessage(message: Message): string {
   return `${JSON.stringify(message)}\n`;
 }
 
-/** Cuts a byte stream into messages. */
+/** Splits a byte stream into messages. */
 export class MessageReader {
   #rest = '';
 

@@ -118,7 +118,7 @@ function firstLines(bytes: Buffer): PackedValues {
   // Otherwise a last line without its LF would be a piece of its own, which costs as much as a hundred lines.
   if (length < area.length && area[length - 1] !== NEWLINE) area[length++] = NEWLINE;
   const piece = area.subarray(0, length);
-  const ranges = memory.cut(piece, false);
+  const ranges = memory.split(piece, false);
   if (ranges.length > 0) return new PackedValues(piece, ranges, memory);
   const end = lineEnd(bytes, piece.length);
   return new PackedValues(bytes.subarray(0, end), Uint32Array.of(0, end));

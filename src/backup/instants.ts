@@ -13,7 +13,7 @@ import type { State } from '../coordinator/state/state.ts';
 import type { JobRunner } from '../flush/job-runner.ts';
 import { FlushScheduler } from '../flush/scheduler.ts';
 import { SegmentAccess } from '../read/segment-access.ts';
-import { snapshotsOfCuts } from '../tracking/cut-tracking.ts';
+import { snapshotsOfTruncations } from '../tracking/truncated-tracking.ts';
 import { codecsOf } from '../store/recovery/open-log.ts';
 import { copyPoolOf, type StoreEnvironment } from '../store/config/environment.ts';
 import { capture, type CapturedLane, type CaptureSource } from './capture.ts';
@@ -83,7 +83,7 @@ export async function flushInto(
     failed: () => undefined,
     sleep: (milliseconds) => systemTimers.sleep(milliseconds),
   });
-  scheduler.addRecovered(lane, recovered.slotGenerations, await snapshotsOfCuts(sources, lane.ring, recovered));
+  scheduler.addRecovered(lane, recovered.slotGenerations, await snapshotsOfTruncations(sources, lane.ring, recovered));
   // A target that cannot be reached fails the backup, as it does for a copy.
   scheduler.hurry();
   await scheduler.drain();

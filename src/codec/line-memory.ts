@@ -1,5 +1,5 @@
 /**
- * Memory in which lines are cut and made records, without an object for any of them. It is the kernel's own, so that
+ * Memory in which lines are split and made records, without an object for any of them. It is the kernel's own, so that
  * what is read into it is not copied for the kernel's sake. Where the kernel cannot run, plain memory does as well.
  */
 import { KERNEL_SLACK_BYTES, type LineKernel, startLineKernel } from '../../wasm/kernel.ts';
@@ -14,9 +14,9 @@ const CARRIAGE_RETURN = 13;
 const RANGE_BYTES = 8;
 
 /** Lines that lie in an input. */
-export interface CutLines {
+export interface SplitLines {
   readonly bytes: Buffer;
-  /** As `LineMemory.cut` gives them. */
+  /** As `LineMemory.split` gives them. */
   readonly ranges: Uint32Array;
 }
 
@@ -75,15 +75,15 @@ export class LineMemory {
    * the one behind its last; with `trim` a carriage return in front of the newline is not part of it. The next call
    * overwrites the result.
    */
-  cut(bytes: Buffer, trim: boolean): Uint32Array {
-    assert(this.holds(bytes) && bytes.length <= this.#rangesMax, 'lines are cut from an input');
-    if (this.#kernel === undefined) return this.#cut(bytes, trim);
+  split(bytes: Buffer, trim: boolean): Uint32Array {
+    assert(this.holds(bytes) && bytes.length <= this.#rangesMax, 'lines are split from an input');
+    if (this.#kernel === undefined) return this.#split(bytes, trim);
     const count = this.#kernel.cut(bytes.byteOffset, bytes.length, trim ? 1 : 0, this.#ranges);
     return new Uint32Array(this.#bytes.buffer, this.#ranges, 2 * count);
   }
 
   /** Without the kernel. */
-  #cut(bytes: Buffer, trim: boolean): Uint32Array {
+  #split(bytes: Buffer, trim: boolean): Uint32Array {
     const ranges = new Uint32Array(this.#bytes.buffer, this.#ranges, 2 * this.#rangesMax);
     let [length, start] = [0, 0];
     for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, start)) {
@@ -96,13 +96,13 @@ export class LineMemory {
   }
 
   /**
-   * Makes lines of the last `cut` records without keys: as many, from line `index` on, as the place has room for.
+   * Makes lines of the last `split` records without keys: as many, from line `index` on, as the place has room for.
    * `undefined` where there is no kernel.
    */
-  pack({ bytes, ranges }: CutLines, index: number, timestampDelta: number, place: PackPlace): Packed | undefined {
+  pack({ bytes, ranges }: SplitLines, index: number, timestampDelta: number, place: PackPlace): Packed | undefined {
     const kernel = this.#kernel;
     if (kernel === undefined) return undefined;
-    assert(this.holds(ranges) && this.holds(bytes), 'ranges and bytes are those of the last cut');
+    assert(this.holds(ranges) && this.holds(bytes), 'ranges and bytes are those of the last split');
     const output = this.#output + (place.at & 7);
     const limit = output + Math.min(place.room, FRAME_BYTES_TARGET);
     const first = ranges.byteOffset + index * RANGE_BYTES;

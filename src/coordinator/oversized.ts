@@ -1,12 +1,12 @@
 /**
- * When a stream is so far above `retention.maxBytes` that its oldest run must be read and cut, because waiting for the
- * whole run to go would take too long. Except in tables, only runs that compaction wrote are cut.
+ * When a stream is so far above `retention.maxBytes` that its oldest run must be read and trimmed, because waiting for
+ * the whole run to go would take too long. Except in tables, only runs that compaction wrote are trimmed.
  * `postgres/due-streams.ts` has the same rule in SQL.
  */
 import type { FoundRun, OversizedStream } from './coordinator.ts';
 
 /** Multiples of `maxBytes`. The slack limits how often a run is read: once per quarter of the limit appended. */
-export const CUT_ABOVE = 1.25;
+export const TRIM_ABOVE = 1.25;
 /** Metadata tells the trimmed bytes of a run only by their share of its offsets. That is believed up to this much. */
 export const ESTIMATE_MAX = 0.75;
 
@@ -14,5 +14,5 @@ export const ESTIMATE_MAX = 0.75;
 export function isOversized({ maxBytes, userBytes, firstOffset }: OversizedStream, oldest: FoundRun): boolean {
   const trimmedShare = Math.max(0, firstOffset - oldest.firstOffset) / (oldest.nextOffset - oldest.firstOffset);
   const trimmedBytes = Math.min(oldest.userBytes * trimmedShare, ESTIMATE_MAX * maxBytes);
-  return userBytes - trimmedBytes - oldest.userBytes / oldest.records > CUT_ABOVE * maxBytes;
+  return userBytes - trimmedBytes - oldest.userBytes / oldest.records > TRIM_ABOVE * maxBytes;
 }

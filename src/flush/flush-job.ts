@@ -16,7 +16,7 @@ import { type Frames, keptFrames, type KeptRuns } from './kept-frames.ts';
 import { LoggedPieces } from './logged-pieces.ts';
 import { RunWriter } from './run-writer.ts';
 import { groupFrames } from './slot-frames.ts';
-import { cutFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
+import { splitFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
 
 /** What is known of a stream's consumers and publishers as a slot generation ends, and where the stream is by then. */
 export interface TrackingSnapshot {
@@ -48,8 +48,8 @@ export interface FlushJob {
   /** The coordinator assigns offsets: those in the frames are counted by this process. */
   readonly relative: boolean;
   /** Where offsets are relative: by stream, the ascending local offsets at which a new run starts. Default none. */
-  readonly cuts?: ReadonlyMap<number, readonly number[]> | undefined;
-  /** Where offsets are relative: only these runs are written, in place of those that `cuts` would make. */
+  readonly splits?: ReadonlyMap<number, readonly number[]> | undefined;
+  /** Where offsets are relative: only these runs are written, in place of those that `splits` would make. */
   readonly kept?: KeptRuns | undefined;
   /** Ingest is light: it writes in small pieces, between which the log has its turn. */
   readonly gentle: boolean;
@@ -102,8 +102,8 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore, pause?: (
       if (settled.truncation !== undefined) truncations.push({ streamId, ...settled.truncation });
       const compression = job.compression.get(streamId) ?? 'lz4';
       const isTrimmed = settled.nextOffset <= logStart;
-      const cuts = job.kept?.get(streamId)?.map(([first]) => first?.at ?? 0) ?? job.cuts?.get(streamId);
-      for (const piece of cuts === undefined ? [settled] : cutFrames(view, settled, cuts)) {
+      const splits = job.kept?.get(streamId)?.map(([first]) => first?.at ?? 0) ?? job.splits?.get(streamId);
+      for (const piece of splits === undefined ? [settled] : splitFrames(view, settled, splits)) {
         const run =
           (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, piece, compression) : undefined) ??
           (await runWriter.write(streamId, piece, compression, snapshot?.entries, isTrimmed));

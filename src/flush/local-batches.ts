@@ -1,5 +1,5 @@
 /**
- * The atomic batches of a slot generation whose offsets the coordinator assigns. A stream's records are cut into runs
+ * The atomic batches of a slot generation whose offsets the coordinator assigns. A stream's records are split into runs
  * at each batch, so that a refused one takes nothing else with it.
  */
 import { assert, required } from '../base/assert.ts';
@@ -25,16 +25,16 @@ export interface LocalBatch {
 }
 
 /** By stream id, the ascending local offsets at which a new run starts. */
-export function* cutsOf(batches: readonly LocalBatch[]): Sliced<Map<number, number[]>> {
-  const cuts = new Map<number, number[]>();
+export function* splitsOf(batches: readonly LocalBatch[]): Sliced<Map<number, number[]>> {
+  const splits = new Map<number, number[]>();
   for (const { parts } of batches) {
     for (const { streamId, localOffset, records } of parts) {
-      const ofStream = cuts.getOrInsert(streamId, []);
-      for (const cut of [localOffset, localOffset + records]) if (cut !== ofStream.at(-1)) ofStream.push(cut);
+      const ofStream = splits.getOrInsert(streamId, []);
+      for (const split of [localOffset, localOffset + records]) if (split !== ofStream.at(-1)) ofStream.push(split);
       yield 1;
     }
   }
-  return cuts;
+  return splits;
 }
 
 /**

@@ -37,7 +37,7 @@ export class LoggedPieces {
    * The piece that holds exactly the frames from `index` to some later one. There is none where it also held tracking,
    * another stream, or records that were truncated since, or where its frames together exceed `rawBytesMax`.
    */
-  at({ frames, cutAt }: SettledFrames, index: number, rawBytesMax: number = Infinity): LoggedPiece | undefined {
+  at({ frames, truncatedAt }: SettledFrames, index: number, rawBytesMax: number = Infinity): LoggedPiece | undefined {
     const first = frames[index] as number;
     const piece = this.#pieces.size === 0 ? undefined : this.#pieces.get(first);
     if (piece === undefined || (piece.rawBytes > rawBytesMax && piece.lastFrame > piece.firstFrame)) return undefined;
@@ -46,7 +46,7 @@ export class LoggedPieces {
     for (let end = index; end < frames.length && bytes < piece.rawBytes; end += 1) {
       const at = frames[end] as number;
       const frameBytes = this.#view.getUint32(at + FRAME_FIELD.frameBytes, true);
-      bytes += cutAt?.has(at) === true ? Infinity : frameBytes;
+      bytes += truncatedAt?.has(at) === true ? Infinity : frameBytes;
       if (at !== last || bytes !== piece.rawBytes) continue;
       return { frames: frames.slice(index, end + 1), stored: new Uint8Array(this.#ring, piece.at, piece.storedBytes) };
     }

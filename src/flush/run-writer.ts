@@ -1,5 +1,5 @@
 /** Writes one stream's part of a slot generation as a run: snapshot first, then records, tracking on the last chunk. */
-import { cutFrame } from '../record/frame-cut.ts';
+import { truncatedFrame } from '../record/frame-truncation.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
 import type { SegmentRun } from '../record/run.ts';
@@ -48,7 +48,7 @@ export class RunWriter {
    */
   writeNow(streamId: number, settled: SettledFrames, compression: ChunkForm): SegmentRun | undefined {
     const { frames, tracking, nextOffset, epoch } = settled;
-    if (frames.length === 0 || settled.cutAt !== undefined) return undefined;
+    if (frames.length === 0 || settled.truncatedAt !== undefined) return undefined;
     if (tracking.length > 0 && !this.#relative) return undefined;
     const view = this.#view;
     const bytesMax = compression === 'small' ? SMALL_CHUNK_BYTES : CHUNK_RAW_BYTES_TARGET;
@@ -108,12 +108,12 @@ export class RunWriter {
 
   /** Adds frames from `index` on to the open chunk. Returns the index of the first that needs another. */
   #fillChunk(settled: SettledFrames, index: number, compression: ChunkForm): number {
-    const { frames, cutAt } = settled;
+    const { frames, truncatedAt } = settled;
     const pieceBytesMax = compression === 'small' ? 2 * SMALL_CHUNK_BYTES : Infinity;
     while (index < frames.length) {
       const at = frames[index] as number;
       const piece = compression === 'none' ? undefined : this.#logged.at(settled, index, pieceBytesMax);
-      if (piece === undefined ? !this.#addFrame(at, cutAt?.get(at)) : this.#chunker.pending) break;
+      if (piece === undefined ? !this.#addFrame(at, truncatedAt?.get(at)) : this.#chunker.pending) break;
       if (piece !== undefined) this.#chunker.addCompressed(this.#view, piece.frames, piece.stored);
       index += piece?.frames.length ?? 1;
     }
@@ -121,9 +121,9 @@ export class RunWriter {
   }
 
   /** Returns whether it fitted the open chunk. */
-  #addFrame(at: number, cutAt: number | undefined): boolean {
-    const whole = cutAt === undefined;
-    const source = whole ? this.#ring : cutFrame(this.#ring, at, cutAt);
+  #addFrame(at: number, truncatedAt: number | undefined): boolean {
+    const whole = truncatedAt === undefined;
+    const source = whole ? this.#ring : truncatedFrame(this.#ring, at, truncatedAt);
     const view = whole ? this.#view : viewOf(source);
     const start = whole ? at : 0;
     const header = readFrameHeader(view, start);

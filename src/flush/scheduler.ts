@@ -23,7 +23,7 @@ import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
 import type { InlineFlushes } from './inline-flushes.ts';
 import { codecsIn, logStartsOf } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
-import { commitLocalBatches, cutsOf, type LocalBatch } from './local-batches.ts';
+import { commitLocalBatches, splitsOf, type LocalBatch } from './local-batches.ts';
 import { type LocalClaims, withClaims } from './local-claims.ts';
 import { ReservedKeys } from './reserved-keys.ts';
 import { type PackedSegment, unpackSegment } from './segment-message.ts';
@@ -278,7 +278,7 @@ export class FlushScheduler {
     const createdAt = clock.now();
     const compression = await inSlices(codecsIn(lane, slots, this.#options.compression()));
     const local = this.#options.local?.(slots.at(-1) as SealedSlot);
-    const cuts = await inSlices(cutsOf(local?.batches ?? []));
+    const splits = await inSlices(splitsOf(local?.batches ?? []));
     return {
       type: 'flush',
       ring,
@@ -293,7 +293,7 @@ export class FlushScheduler {
       logStarts: this.#logStarts.get(slots),
       omitted: new Set(this.omitted),
       relative,
-      cuts,
+      splits,
       kept: local?.kept,
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,
     };
@@ -358,7 +358,7 @@ export class FlushScheduler {
     const { claims, batches = [] } = this.#options.local?.(slot) ?? {};
     const content = written.content && this.#options.inline?.contentOfCommit(written.content);
     if (runs.length === 0) {
-      assert(truncations.length === 0, 'the run of a truncated stream says at least that it was cut');
+      assert(truncations.length === 0, 'the run of a truncated stream says at least that it was truncated');
       if (!relative) await this.#persist(() => coordinator.advanceFlushed(wal));
       const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs, ...content };
       if (batches.length === 0) await this.#giveUp(key);

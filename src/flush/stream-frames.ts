@@ -1,6 +1,6 @@
 /**
- * What the frames of one stream in a slot generation come to: which of them hold, where a truncation cut one, and the
- * tracking they carry. Pure.
+ * What the frames of one stream in a slot generation come to: which of them hold, where a truncation shortened one, and
+ * the tracking they carry. Pure.
  */
 import { readUint64 } from '../base/bytes.ts';
 import { FRAME_FIELD, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND } from '../record/frame-format.ts';
@@ -19,7 +19,7 @@ export interface SettledFrames {
   /** Those with offsets, as indexes of the ring. A slot generation may have too many for an object each. */
   readonly frames: readonly number[];
   /** By frame: the offset where a truncation ended it. Absent without a truncation. */
-  readonly cutAt?: ReadonlyMap<number, number> | undefined;
+  readonly truncatedAt?: ReadonlyMap<number, number> | undefined;
   /** Whether the stream is the index of a feed. */
   readonly hasPages?: boolean;
   /** Of the first frame; `nextOffset` without one. */
@@ -30,7 +30,7 @@ export interface SettledFrames {
   readonly epoch: number;
   /** Last entry of each reference. */
   readonly tracking: readonly TrackingEntry[];
-  /** The deepest cut into what older segments hold; `undefined` when there is none. */
+  /** The deepest truncation into what older segments hold; `undefined` when there is none. */
   readonly truncation: StreamTruncation | undefined;
 }
 
@@ -38,7 +38,7 @@ export interface SettledFrames {
 export function settleFrames(view: DataView, positions: readonly number[]): SettledFrames {
   const frames: number[] = [];
   const tracked: number[] = [];
-  let cutAt: Map<number, number> | undefined;
+  let truncatedAt: Map<number, number> | undefined;
   let truncation: StreamTruncation | undefined;
   let flags = 0;
   for (let index = 0; index < positions.length; index += 1) {
@@ -49,15 +49,15 @@ export function settleFrames(view: DataView, positions: readonly number[]): Sett
     if (kind === FRAME_KIND.truncation) {
       const end = nextOffsetAt(view, at);
       const deepest = Math.min(end, truncation?.nextOffset ?? end);
-      cutAt ??= new Map();
-      if (truncate(view, frames, cutAt, end)) truncation = { nextOffset: deepest, epoch: epochAt(view, at) };
+      truncatedAt ??= new Map();
+      if (truncate(view, frames, truncatedAt, end)) truncation = { nextOffset: deepest, epoch: epochAt(view, at) };
     } else if (view.getUint32(at + FRAME_FIELD.offsetSpan, true) > 0) frames.push(at);
   }
   const last = positions[positions.length - 1] as number;
   const nextOffset = nextOffsetAt(view, last);
   return {
     frames,
-    cutAt,
+    truncatedAt,
     // In a ring, only the pages of feeds are sparse.
     hasPages: (flags & FRAME_FLAG.sparse) !== 0,
     firstOffset: frames[0] === undefined ? nextOffset : firstOffsetAt(view, frames[0]),
@@ -86,13 +86,15 @@ function trackingOf(view: DataView, tracked: readonly number[]): TrackingEntry[]
   return coalesce(newestFirst.reverse().flat());
 }
 
-/** The frames in pieces that start at the ascending `cuts`, which lie between frames. The pieces carry no tracking. */
-export function cutFrames(view: DataView, settled: SettledFrames, cuts: readonly number[]): SettledFrames[] {
+/**
+ * The frames in pieces that start at the ascending `splits`, which lie between frames. The pieces carry no tracking.
+ */
+export function splitFrames(view: DataView, settled: SettledFrames, splits: readonly number[]): SettledFrames[] {
   const pieces: number[][] = [];
   let passed = 0;
   for (const at of settled.frames) {
     const before = passed;
-    while ((cuts[passed] ?? Infinity) <= firstOffsetAt(view, at)) passed += 1;
+    while ((splits[passed] ?? Infinity) <= firstOffsetAt(view, at)) passed += 1;
     if (passed > before || pieces.length === 0) pieces.push([at]);
     else pieces.at(-1)?.push(at);
   }
@@ -103,12 +105,15 @@ export function cutFrames(view: DataView, settled: SettledFrames, cuts: readonly
   });
 }
 
-/** Removes what lies at or behind `nextOffset`. Returns whether the cut reaches the start of these frames or before. */
-function truncate(view: DataView, frames: number[], cutAt: Map<number, number>, nextOffset: number): boolean {
+/**
+ * Removes what lies at or behind `nextOffset`. Returns whether the truncation reaches the start of these frames or
+ * before.
+ */
+function truncate(view: DataView, frames: number[], truncatedAt: Map<number, number>, nextOffset: number): boolean {
   while (frames.length > 0 && firstOffsetAt(view, frames.at(-1) as number) >= nextOffset) frames.pop();
   const last = frames.at(-1);
   if (last === undefined) return true;
-  if (nextOffset < (cutAt.get(last) ?? nextOffsetAt(view, last))) cutAt.set(last, nextOffset);
+  if (nextOffset < (truncatedAt.get(last) ?? nextOffsetAt(view, last))) truncatedAt.set(last, nextOffset);
   return false;
 }
 

@@ -8,7 +8,7 @@ import { NumberPool } from '../base/number-pool.ts';
 import { startSlices, visit } from '../base/slices.ts';
 import type { LogPositions } from '../ring/log-positions.ts';
 import { viewOf } from '../base/bytes.ts';
-import { cutFrame } from '../record/frame-cut.ts';
+import { truncatedFrame } from '../record/frame-truncation.ts';
 import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
 import { frameTimes, type TimeRange } from '../record/frame-times.ts';
 import { numberAt } from '../record/run-columns.ts';
@@ -270,7 +270,7 @@ export class Memtable {
     if (count === 0) return undefined;
     const { view, at } = this.#locate(index.position(count - 1));
     const header = readFrameHeader(view, at);
-    return Math.min(header.firstOffset + header.offsetSpan, index.cutAt(count - 1));
+    return Math.min(header.firstOffset + header.offsetSpan, index.truncatedAt(count - 1));
   }
 
   /**
@@ -302,8 +302,8 @@ export class Memtable {
   }
 
   #timesOf(index: StreamIndex, frame: number, { view, at }: FramePlace, header: FrameHeader): TimeRange {
-    const [position, isCut] = [index.position(frame), index.cutAt(frame) !== Infinity];
-    if (isCut || header.recordCount < TIMED_RECORDS_MIN) return frameTimes(view, at, header);
+    const [position, isTruncated] = [index.position(frame), index.truncatedAt(frame) !== Infinity];
+    if (isTruncated || header.recordCount < TIMED_RECORDS_MIN) return frameTimes(view, at, header);
     let times = this.#times.get(position);
     if (times === undefined) this.#times.set(position, (times = frameTimes(view, at, header)));
     return times;
@@ -357,12 +357,12 @@ export class Memtable {
     return joined(frames.reverse(), total);
   }
 
-  /** Where a frame's bytes are: in the ring, or in a copy that ends where a truncation cut it. */
+  /** Where a frame's bytes are: in the ring, or in a copy that ends where a truncation shortened it. */
   #frame(index: StreamIndex, frame: number): FramePlace {
     const whole = this.#locate(index.position(frame));
-    const cut = index.cutAt(frame);
-    if (cut === Infinity) return whole;
-    const bytes = cutFrame(whole.bytes, whole.at, cut);
+    const truncatedAt = index.truncatedAt(frame);
+    if (truncatedAt === Infinity) return whole;
+    const bytes = truncatedFrame(whole.bytes, whole.at, truncatedAt);
     return { bytes, view: viewOf(bytes), at: 0 };
   }
 }

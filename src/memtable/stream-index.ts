@@ -23,8 +23,8 @@ export class StreamIndex {
   /** The frames present lie from here to `#end`. What lies around them in the block is old, and overwritten. */
   #start = 0;
   #end = 0;
-  /** Frames that a truncation cut: log position -> offset where they end. Few streams have any. */
-  #cuts: Map<number, number> | undefined;
+  /** Frames that a truncation shortened: log position -> offset where they end. Few streams have any. */
+  #truncations: Map<number, number> | undefined;
 
   constructor(streamId: number, pool: NumberPool = new NumberPool()) {
     this.#pool = pool;
@@ -59,22 +59,22 @@ export class StreamIndex {
     return this.#pool.get(this.#block, 2 * (this.#start + index));
   }
 
-  /** Offset where frame `index` was cut; `Infinity` when it is whole. */
-  cutAt(index: number): number {
-    return this.#cuts?.get(this.position(index)) ?? Infinity;
+  /** Offset where frame `index` was truncated; `Infinity` when it is whole. */
+  truncatedAt(index: number): number {
+    return this.#truncations?.get(this.position(index)) ?? Infinity;
   }
 
-  /** The stream goes on at `nextOffset`: later frames are forgotten, one across it is cut. */
+  /** The stream goes on at `nextOffset`: later frames are forgotten, one across it is truncated. */
   truncate(nextOffset: number): void {
     while (this.length > 0 && this.firstOffset(this.length - 1) >= nextOffset) {
       this.#end -= 1;
-      this.#cuts?.delete(this.#pool.get(this.#block, 2 * this.#end + 1));
+      this.#truncations?.delete(this.#pool.get(this.#block, 2 * this.#end + 1));
     }
     if (this.length === 0) return;
     const last = this.length - 1;
-    const end = Math.min(nextOffset, this.cutAt(last));
-    this.#cuts ??= new Map();
-    this.#cuts.set(this.position(last), end);
+    const end = Math.min(nextOffset, this.truncatedAt(last));
+    this.#truncations ??= new Map();
+    this.#truncations.set(this.position(last), end);
   }
 
   /** Index of the last frame whose first offset is at or below `offset`; -1 when every frame begins above it. */
@@ -105,8 +105,8 @@ export class StreamIndex {
 
   /** Forgets the frames before a log position. */
   dropBefore(end: number): void {
-    if (this.#cuts !== undefined) {
-      for (const position of this.#cuts.keys()) if (position < end) this.#cuts.delete(position);
+    if (this.#truncations !== undefined) {
+      for (const position of this.#truncations.keys()) if (position < end) this.#truncations.delete(position);
     }
     this.#start += this.countBefore(end);
     if (this.length > 0) this.oldestOffset = this.firstOffset(0);

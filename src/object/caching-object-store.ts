@@ -204,7 +204,11 @@ export class CachingObjectStore implements ObjectStore {
   async #readBlocks(object: CachedObject, position: number, length: number, signal?: AbortSignal): Promise<Uint8Array> {
     if (!this.#canKeep(object, position, length)) return this.#bypass(object.key, position, length, signal);
     // An abort leaves the fetch running: others may wait for it, and its blocks are kept.
-    return this.#cut(await unlessAborted(signal, () => this.#blocksOf(object, position, length)), position, length);
+    return this.#copyRange(
+      await unlessAborted(signal, () => this.#blocksOf(object, position, length)),
+      position,
+      length,
+    );
   }
 
   #bypass(key: string, position: number, length: number, signal: AbortSignal | undefined): Promise<Uint8Array> {
@@ -299,7 +303,7 @@ export class CachingObjectStore implements ObjectStore {
   }
 
   /** Copies the range out of its blocks: what a read returns belongs to the caller. */
-  #cut(blocks: readonly Uint8Array[], position: number, length: number): Uint8Array {
+  #copyRange(blocks: readonly Uint8Array[], position: number, length: number): Uint8Array {
     const target = new Uint8Array(length);
     let from = position % this.#blockBytes;
     let filled = 0;
@@ -314,7 +318,7 @@ export class CachingObjectStore implements ObjectStore {
   }
 }
 
-/** Cuts sorted blocks into runs of neighbours, each at most `maxBlocks` long. */
+/** Splits sorted blocks into runs of neighbours, each at most `maxBlocks` long. */
 function neighbours(blocks: readonly PendingBlock[], maxBlocks: number): PendingBlock[][] {
   const runs: PendingBlock[][] = [];
   for (const block of blocks) {

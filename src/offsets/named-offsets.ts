@@ -1,4 +1,4 @@
-/** Calls that name an offset of their stream, which earlier calls may be yet to append or to cut. */
+/** Calls that name an offset of their stream, which earlier calls may be yet to append or to truncate. */
 import { forgetStart, unlessCoded } from '../coordinator/expiry-markers.ts';
 import type { ConsumerPosition, StreamReferences } from '../tracking/stream-references.ts';
 import type { StreamContext } from '../stream/context.ts';

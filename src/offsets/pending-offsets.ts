@@ -51,7 +51,7 @@ export class PendingOffsets {
       return;
     }
     for (const entry of entries) {
-      assert(entry.type !== TRACKING_ENTRY.cut, 'a delta holds consumers only');
+      assert(entry.type !== TRACKING_ENTRY.truncation, 'a delta holds consumers only');
       this.delete(entry.reference);
     }
   }

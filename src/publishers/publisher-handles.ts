@@ -27,7 +27,7 @@ export class PublisherHandles {
     return this.#recent.get(reference) ?? this.#findOlder(reference) ?? this.#make(reference);
   }
 
-  /** The stream is to be truncated: returns what forgets the ids claimed before, for they may be cut. */
+  /** The stream is to be truncated: returns what forgets the ids claimed before, for they may be truncated. */
   claimsToForget(): () => void {
     const older = [...(this.#older?.values() ?? [])].map((weak) => weak.deref());
     const forget = [...this.#recent.values(), ...older].map((publisher) => publisher?.claimsToForget());

@@ -524,7 +524,9 @@ export class Publisher {
     throw error;
   }
 
-  /** @internal The stream is to be truncated: returns what forgets the ids claimed before, for they may be cut. */
+  /**
+   * @internal The stream is to be truncated: returns what forgets the ids claimed before, for they may be truncated.
+   */
   claimsToForget(): () => void {
     return this.#claims.toForget();
   }

@@ -15,14 +15,14 @@ import type { FrameVisitor } from '../memtable/memtable.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import { BatchMemory } from '../record/record-index.ts';
-import { CutWatch } from './cut-watch.ts';
+import { TruncationWatch } from './truncation-watch.ts';
 import type { ExpiredTombstones } from './expired-tombstones.ts';
 import type { Follower } from './followers.ts';
 import type { Halt } from './halt.ts';
 import { DirectLocator, type Locator } from './locator.ts';
 import { LostObjects } from './lost-objects.ts';
 import { type Outages, Patience } from './outages.ts';
-import { isUncut } from './plan.ts';
+import { isReadAsUnfiltered } from './plan.ts';
 import { type BatchReadOptions, skipsTrimmed } from './read-options.ts';
 import type { Removals } from './removals.ts';
 import type { SegmentAccess } from './segment-access.ts';
@@ -133,7 +133,7 @@ class Cursor {
   readonly #options: BatchReadOptions;
   readonly #halt: Halt;
   readonly #reverse: boolean;
-  readonly #cutWatch: CutWatch;
+  readonly #truncationWatch: TruncationWatch;
   readonly #memory: BatchMemory | undefined;
   readonly #filter: ReadFilter | undefined;
   /** A filtered follower holds a batch back until it knows whether that is the last, and so is `caughtUp`. */
@@ -155,7 +155,9 @@ class Cursor {
   /** Records that are still wanted. */
   #left: number;
   #takenBytes = 0;
-  /** The truncations of this process, and in reverse the epoch of the stream, that cut nothing which was delivered. */
+  /**
+   * The truncations of this process, and in reverse the epoch of the stream, that removed nothing which was delivered.
+   */
   #truncations: number;
   #epoch: number;
 
@@ -166,7 +168,7 @@ class Cursor {
     this.#options = options;
     this.#halt = halt;
     this.#reverse = options.reverse === true;
-    this.#cutWatch = new CutWatch(source.coordinator, source.segments, target.streamId, start);
+    this.#truncationWatch = new TruncationWatch(source.coordinator, source.segments, target.streamId, start);
     this.#filter = ReadFilter.of(options);
     this.#holdsBack = this.#filter !== undefined && options.follow === true;
     this.#memory = (options.reuse === true || halt.reusesMemory) && !this.#holdsBack ? new BatchMemory() : undefined;
@@ -278,7 +280,7 @@ class Cursor {
     asked.forbidTransfer();
     if (this.#reverse && !this.#hasDelivered) {
       this.#passedEnd = asked.offset(asked.length - 1) + 1;
-      this.#cutWatch.delivered(asked);
+      this.#truncationWatch.delivered(asked);
     }
     this.#hasDelivered = true;
     this.#hasToldCaughtUp = false;
@@ -303,7 +305,7 @@ class Cursor {
     if (timestamp !== undefined) this.#seek(undefined);
     const rest = batch.rest(index);
     const inRange = this.#from > this.#to ? rest.first(rest.countBefore(this.#to)) : rest;
-    if (inRange.length > 0) this.#cutWatch.delivered(inRange);
+    if (inRange.length > 0) this.#truncationWatch.delivered(inRange);
     return inRange;
   }
 
@@ -393,7 +395,7 @@ class Cursor {
       const run = voidFrom < held.endOffset ? { ...held, endOffset: voidFrom } : held;
       if (!reverse && run.endOffset <= this.#from) return;
       const from = Math.max(this.#from, lowest);
-      const isPlain = !reverse && isUncut(run, filter);
+      const isPlain = !reverse && isReadAsUnfiltered(run, filter);
       // Such a batch covers its chunk, also where that ends in a gap behind the reading's end.
       const to = isPlain ? Infinity : this.#to;
       const batches =
@@ -404,7 +406,7 @@ class Cursor {
         if (this.#wasTruncated(truncations)) return;
         assert(reverse || batch.nextOffset > this.#from, 'a batch moves on');
         if (!reverse && filter !== undefined && batch.length === 0)
-          this.#cutWatch.skipped(batch.nextOffset, found.epoch);
+          this.#truncationWatch.skipped(batch.nextOffset, found.epoch);
         if (expired?.isIn(batch, this.#from) === true) yield* this.#around(expired, batch);
         else yield batch;
       }
@@ -430,7 +432,7 @@ class Cursor {
     const inMemory = tail.durableNextOffset(streamId, NOTHING_STORED);
     const found = await locator.find(this.#from);
     this.#seenEnd = Math.max(inMemory, tail.durableNextOffset(streamId, found));
-    if (await this.#cutWatch.wasCut(found)) throw truncated(this.#target, this.#passedEnd);
+    if (await this.#truncationWatch.wasTruncated(found)) throw truncated(this.#target, this.#passedEnd);
     if (expired !== undefined) await expired.look(found, !this.#start.exact && !this.#hasDelivered);
     if (signal?.aborted === true) throw readAborted(signal);
     return found;
@@ -441,7 +443,7 @@ class Cursor {
     // Only the epoch tells of a truncation by another process.
     if (found.epoch > this.#epoch && this.#hasDelivered) {
       const above = await this.#source.coordinator.findRuns(this.#target.streamId, this.#passedEnd - 1, ONE_RUN);
-      if (await this.#cutWatch.wasCut(above)) throw truncated(this.#target, this.#passedEnd);
+      if (await this.#truncationWatch.wasTruncated(above)) throw truncated(this.#target, this.#passedEnd);
     }
     this.#epoch = Math.max(this.#epoch, found.epoch);
     checkReadable(this.#source, this.#options.signal, this.#halt);

@@ -18,7 +18,7 @@ export interface Locator {
    * They are read for as long as the reader takes: their records may be removed by then.
    */
   find(offset: number, reverse?: boolean): Promise<FoundRuns>;
-  /** Whether the record at `offset` was removed, or cut, since `find`. */
+  /** Whether the record at `offset` was removed, or truncated, since `find`. */
   isOvertaken(offset: number): Promise<boolean>;
   /** Whether to look again at once, after a step that went from `before` to `offset`. */
   hasMore(before: number, offset: number): boolean;

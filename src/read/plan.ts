@@ -78,7 +78,7 @@ export function isUnwanted(run: FoundRun, filter: ReadFilter | undefined): boole
 }
 
 /** Whether a reader of a bucket takes the run as one without a filter would. */
-export function isUncut(run: FoundRun, filter: ReadFilter | undefined): boolean {
+export function isReadAsUnfiltered(run: FoundRun, filter: ReadFilter | undefined): boolean {
   return !isUnwanted(run, filter) && (filter?.covers(run) !== false || isSmall(run, 'bucket'));
 }
 
@@ -105,7 +105,7 @@ export function runsAhead(runs: readonly FoundRun[], { from, to, limit, filter }
   let records = 0;
   for (const run of runs) {
     if (records >= limit || run.firstOffset >= to || run.endOffset <= from) break;
-    if (!isUncut(run, filter)) continue;
+    if (!isReadAsUnfiltered(run, filter)) continue;
     ahead.push(run);
     records += Math.min(run.records, Math.min(to, run.endOffset) - Math.max(from, run.firstOffset));
   }

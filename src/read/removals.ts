@@ -8,7 +8,7 @@ export class Removals {
   /** Trims and deletions by this process. */
   readonly trims: StreamMarks = new StreamMarks();
   /** Its truncations, which the counts leave out. */
-  readonly cuts: StreamMarks = new StreamMarks();
+  readonly truncations: StreamMarks = new StreamMarks();
   #count = 0;
   #own = 0;
 

@@ -9,19 +9,25 @@
  *           2 publisher          value: the last publishing id; offset: of its record
  *           3 offset removed     no value
  *           4 publisher removed  no value
- *           5 cut                value: the offset the stream was truncated to; no reference
+ *           5 truncation         value: the offset the stream was truncated to; no reference
  * ```
  *
- * Of several entries for one reference the last one holds. A cut takes consumers back to the end that the stream had
- * then, and forgets publishers whose last record was cut. A snapshot has the same form, with entries of the first two
- * types only, and replaces whatever came before it.
+ * Of several entries for one reference the last one holds. A truncation takes consumers back to the end that the stream
+ * had then, and forgets publishers whose last record was truncated. A snapshot has the same form, with entries of the
+ * first two types only, and replaces whatever came before it.
  */
 import { assert } from '../base/assert.ts';
 import { readUint64, writeUint64 } from '../base/bytes.ts';
 import { flat, textBytes } from '../base/write-text.ts';
 import { REFERENCE_BYTES_MAX } from '../limits/limits.ts';
 
-export const TRACKING_ENTRY = { offset: 1, publisher: 2, offsetRemoved: 3, publisherRemoved: 4, cut: 5 } as const;
+export const TRACKING_ENTRY = {
+  offset: 1,
+  publisher: 2,
+  offsetRemoved: 3,
+  publisherRemoved: 4,
+  truncation: 5,
+} as const;
 
 export type TrackingEntry =
   | { readonly type: typeof TRACKING_ENTRY.offset; readonly reference: string; readonly offset: number }
@@ -33,7 +39,7 @@ export type TrackingEntry =
     }
   | { readonly type: typeof TRACKING_ENTRY.offsetRemoved; readonly reference: string }
   | { readonly type: typeof TRACKING_ENTRY.publisherRemoved; readonly reference: string }
-  | { readonly type: typeof TRACKING_ENTRY.cut; readonly offset: number };
+  | { readonly type: typeof TRACKING_ENTRY.truncation; readonly offset: number };
 
 const NO_BYTES = Buffer.alloc(0);
 const ENTRY_HEADER_BYTES = 2;
@@ -52,11 +58,11 @@ export function trackingBytes(entries: Iterable<TrackingEntry>): number {
 }
 
 function referenceOf(entry: TrackingEntry): string {
-  return entry.type === TRACKING_ENTRY.cut ? '' : entry.reference;
+  return entry.type === TRACKING_ENTRY.truncation ? '' : entry.reference;
 }
 
 function valueBytes(type: number): number {
-  if (type === TRACKING_ENTRY.offset || type === TRACKING_ENTRY.cut) return VALUE_BYTES;
+  if (type === TRACKING_ENTRY.offset || type === TRACKING_ENTRY.truncation) return VALUE_BYTES;
   return type === TRACKING_ENTRY.publisher ? 2 * VALUE_BYTES : 0;
 }
 
@@ -75,7 +81,7 @@ export function encodeTracking(entries: readonly TrackingEntry[]): Uint8Array {
     if (entry.type === TRACKING_ENTRY.publisher) {
       writeUint64(view, at, entry.publishingId);
       writeUint64(view, at + VALUE_BYTES, entry.offset);
-    } else if (entry.type === TRACKING_ENTRY.offset || entry.type === TRACKING_ENTRY.cut) {
+    } else if (entry.type === TRACKING_ENTRY.offset || entry.type === TRACKING_ENTRY.truncation) {
       writeUint64(view, at, entry.offset);
     }
     at += valueBytes(entry.type);
@@ -106,12 +112,12 @@ export function decodeTracking(bytes: Uint8Array): TrackingEntry[] | undefined {
 }
 
 function entryOf(view: DataView, type: number, reference: string, at: number): TrackingEntry | undefined {
-  if ((type === TRACKING_ENTRY.cut) !== (reference === '')) return undefined;
+  if ((type === TRACKING_ENTRY.truncation) !== (reference === '')) return undefined;
   if (type === TRACKING_ENTRY.offsetRemoved || type === TRACKING_ENTRY.publisherRemoved) return { type, reference };
-  if (type === TRACKING_ENTRY.offset || type === TRACKING_ENTRY.cut) {
+  if (type === TRACKING_ENTRY.offset || type === TRACKING_ENTRY.truncation) {
     const offset = readUint64(view, at);
     if (Number.isNaN(offset)) return undefined;
-    return type === TRACKING_ENTRY.cut ? { type, offset } : { type, reference, offset };
+    return type === TRACKING_ENTRY.truncation ? { type, offset } : { type, reference, offset };
   }
   if (type !== TRACKING_ENTRY.publisher) return undefined;
   const publishingId = readUint64(view, at);

@@ -29,7 +29,7 @@ export function frameContent(entries: readonly TrackingEntry[]): Uint8Array {
 
 /**
  * What the frame says about tracking, in order; nothing for a frame without tracking or with damaged tracking. A
- * truncation says that the stream was cut.
+ * truncation says that the stream was truncated.
  */
 export function trackingIn(view: DataView, at: number, header: FrameHeader): TrackingEntry[] {
   const content = at + FRAME_HEADER_BYTES;
@@ -40,7 +40,7 @@ export function trackingIn(view: DataView, at: number, header: FrameHeader): Tra
     const start = view.byteOffset + content + TRACKING_LENGTH_BYTES;
     return decodeTracking(new Uint8Array(view.buffer, start, length)) ?? [];
   }
-  if (header.kind === FRAME_KIND.truncation) return [{ type: TRACKING_ENTRY.cut, offset: header.firstOffset }];
+  if (header.kind === FRAME_KIND.truncation) return [{ type: TRACKING_ENTRY.truncation, offset: header.firstOffset }];
   if (header.kind !== FRAME_KIND.records || header.extensionBytes === 0 || header.recordCount === 0) return [];
   const mark = readPublisherExtension(view, content, header.extensionBytes);
   if (mark === undefined || mark.reference === '') return [];

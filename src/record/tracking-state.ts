@@ -48,7 +48,7 @@ export class TrackingState {
         if (!isMarker(entry.reference)) this.#offsets.set(entry.reference, entry.offset);
       } else if (entry.type === TRACKING_ENTRY.offsetRemoved) this.#offsets.delete(entry.reference);
       else if (entry.type === TRACKING_ENTRY.publisherRemoved) this.#remove(entry.reference);
-      else if (entry.type === TRACKING_ENTRY.cut) this.cut(entry.offset);
+      else if (entry.type === TRACKING_ENTRY.truncation) this.truncate(entry.offset);
       else this.published(entry.reference, entry.publishingId, entry.offset);
     }
   }
@@ -101,9 +101,9 @@ export class TrackingState {
 
   /**
    * The stream was truncated and goes on at `nextOffset`: consumers beyond it go back to its end, and publishers whose
-   * last record is cut are forgotten, for a mark must never outlive its record.
+   * last record is truncated are forgotten, for a mark must never outlive its record.
    */
-  cut(nextOffset: number): void {
+  truncate(nextOffset: number): void {
     for (const [reference, offset] of this.#offsets) {
       if (offset < nextOffset) continue;
       if (nextOffset === 0) this.#offsets.delete(reference);
@@ -126,20 +126,20 @@ export class TrackingState {
 }
 
 /**
- * The same in fewer words: only the last entry for each reference, and in front of them the lowest cut. What is left of
- * the entries that came before a cut lies below it, so that the cut may come first.
+ * The same in fewer words: only the last entry for each reference, and in front of them the lowest truncation. What is
+ * left of the entries that came before a truncation lies below it, so that the truncation may come first.
  */
 export function coalesce(entries: readonly TrackingEntry[]): TrackingEntry[] {
   // Most streams of a flush track nothing: two maps for each of thousands are worth saving.
   if (entries.length === 0) return [];
-  let cut = Infinity;
+  let truncatedAt = Infinity;
   const consumers = new Map<string, TrackingEntry>();
   const publishers = new Map<string, TrackingEntry>();
   for (const entry of entries) {
-    if (entry.type === TRACKING_ENTRY.cut) {
-      cut = Math.min(cut, entry.offset);
+    if (entry.type === TRACKING_ENTRY.truncation) {
+      truncatedAt = Math.min(truncatedAt, entry.offset);
       for (const group of [consumers, publishers]) {
-        for (const [reference, last] of group) group.set(reference, cutEntry(last, entry.offset));
+        for (const [reference, last] of group) group.set(reference, truncatedEntry(last, entry.offset));
       }
       continue;
     }
@@ -149,11 +149,11 @@ export function coalesce(entries: readonly TrackingEntry[]): TrackingEntry[] {
     group.set(entry.reference, entry);
   }
   const last = [...consumers.values(), ...publishers.values()];
-  return cut === Infinity ? last : [{ type: TRACKING_ENTRY.cut, offset: cut }, ...last];
+  return truncatedAt === Infinity ? last : [{ type: TRACKING_ENTRY.truncation, offset: truncatedAt }, ...last];
 }
 
-/** What an entry comes to when the stream is cut at `offset`. */
-function cutEntry(entry: TrackingEntry, offset: number): TrackingEntry {
+/** What an entry comes to when the stream is truncated at `offset`. */
+function truncatedEntry(entry: TrackingEntry, offset: number): TrackingEntry {
   if (entry.type === TRACKING_ENTRY.publisher && entry.offset >= offset) {
     return { type: TRACKING_ENTRY.publisherRemoved, reference: entry.reference };
   }

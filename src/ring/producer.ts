@@ -249,7 +249,7 @@ export class RingProducer {
   /** Resumes the parked block to rewrite this tick's part, from `end` on. Returns false if it is not parked. */
   reopen(end: number): boolean {
     if (this.#parkedLimit === 0 || !this.#resume()) return false;
-    // If the thread is terminated now, the block is written as its header has it, which must not cut an atomic group.
+    // If the thread is terminated now, the block is written as its header has it, which must not split an atomic group.
     assert(end > this.#blockStart + BLOCK_HEADER_BYTES + this.#settledBytes, 'what earlier ticks have written stays');
     resizeBlock(this.view, this.#blockStart, this.#settledBytes, this.#hasHeaders);
     this.#position = end;

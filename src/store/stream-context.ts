@@ -81,9 +81,9 @@ export function streamContext(
 }
 
 /** The one place where a store's streams are given their mode. */
-function tailOf(parts: StoreParts, { cuts }: Removals, trimming: () => Trimming): StreamTail {
+function tailOf(parts: StoreParts, { truncations }: Removals, trimming: () => Trimming): StreamTail {
   const { coordinator, writer, wal, followers, recovered } = parts;
-  if (wal !== undefined) return new WalTail(wal, { followers, recovered, cuts, trimming });
+  if (wal !== undefined) return new WalTail(wal, { followers, recovered, truncations, trimming });
   const committed = committedTail({ coordinator, writer, trimming, gate: parts.gate });
   return parts.followed === undefined ? committed : followedTail(committed, parts.followed.streams);
 }

@@ -238,7 +238,7 @@ async function offsetInRuns(
     const [run] = (await coordinator.findRuns(streamId, offset, ONE_RUN)).runs;
     if (run === undefined) return offset;
     const inRun = (await segments.index(run)).offsetSince(timestamp) ?? offset;
-    // A chunk behind a cut was replaced by what was appended there since.
+    // A chunk behind a truncation was replaced by what was appended there since.
     return Math.min(Math.max(offset, inRun), run.endOffset);
   });
 }

@@ -16,7 +16,7 @@ export type LineFormat =
   | 'records'
   /** The value itself. */
   | 'lines'
-  /** The value itself, as `JsonSplitter` has cut it from JSON. */
+  /** The value itself, as `JsonSplitter` has split it from JSON. */
   | 'json';
 
 export const LINE_FORMATS: readonly LineFormat[] = ['lines', 'json', 'records'];

@@ -13,7 +13,7 @@ const [SPACE, ASCII] = [0x20, 0x80];
 
 export const QUOTINGS = ['double', 'none'] as const;
 
-/** How rows are cut into cells. */
+/** How rows are split into cells. */
 export interface Dialect {
   readonly separator: string;
   /** `none`: a quote is a character like any other. Default `double`, as in RFC 4180. */

@@ -33,8 +33,8 @@ export interface StreamReferences extends PublisherReferences {
   written(): Promise<unknown> | undefined;
   /** Whether a batch that is under way stores an offset under the reference. */
   isBatched(reference: string): boolean;
-  /** The stream, whose log starts at `firstOffset`, was cut to end at `nextOffset`. */
-  cut(nextOffset: number, firstOffset: number): void;
+  /** The stream, whose log starts at `firstOffset`, was truncated to end at `nextOffset`. */
+  truncate(nextOffset: number, firstOffset: number): void;
 }
 
 /** Both ends included; empty when `from` is above `to`. */

@@ -28,7 +28,7 @@ export class UnsnapshottedTracking {
 
   /** A consumer's entry entered the log. */
   stored(entry: TrackingEntry): void {
-    assert(entry.type !== TRACKING_ENTRY.cut, 'a cut names no consumer');
+    assert(entry.type !== TRACKING_ENTRY.truncation, 'a truncation names no consumer');
     (this.#consumers ??= new Set()).add(entry.reference);
   }
 

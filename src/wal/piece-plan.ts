@@ -1,4 +1,4 @@
-/** Cuts the frames of a block into the pieces that are compressed. Pure. */
+/** Splits the frames of a block into the pieces that are compressed. Pure. */
 import { CHUNK_RAW_BYTES_TARGET, REUSED_PIECE_BYTES_MIN, SMALL_CHUNK_BYTES } from '../limits/limits.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 

@@ -28,8 +28,8 @@ export interface LostRange {
 }
 
 /**
- * A stream whose truncation a salvage could not read: it goes on at `nextOffset`. Where it was cut is not known:
- * records right below may be older ones, which the truncation had cut and lost records had replaced.
+ * A stream whose truncation a salvage could not read: it goes on at `nextOffset`. Where it was truncated is not known:
+ * records right below may be older ones, which the truncation had removed and lost records had replaced.
  */
 export interface LostTruncation {
   readonly streamId: number;

@@ -76,16 +76,16 @@ class Move {
     const store = await this.folder.open({ compaction: false });
     const feed = await store.feed('all', { prefix: '' });
     const orders = await store.stream('orders', { metadata: { owner: 'the "miller\'s" \\ \0' } });
-    const cut = await store.stream('cut');
+    const truncated = await store.stream('cut');
     for (let id = 1; id <= 3; id += 1) {
       await orders.publisher('gateway').append(id, `order ${id}`);
-      await cut.appendMany(numbered(3));
+      await truncated.appendMany(numbered(3));
       await store.flush();
       await orders.storeOffset(`reader ${id}`, id - 1, { durable: true });
       await store.flush();
     }
-    await cut.storeOffset('beyond', 8, { durable: true });
-    await cut.truncate({ after: 4 });
+    await truncated.storeOffset('beyond', 8, { durable: true });
+    await truncated.truncate({ after: 4 });
     await orders.trim(1);
     await feed.storeOffset('projection', 5, { durable: true });
     await store.backup(this.target);

@@ -12,7 +12,7 @@ import { MIB, RECORD_BYTES_DEFAULT } from '../../src/limits/limits.ts';
 import { jsonLinesOf } from '../../src/products/lines/record-lines.ts';
 import { answerOf, served } from '../server/server-fixture.ts';
 import { atEnd } from '../support/at-end.ts';
-import { cutAt, fileOf, places } from '../support/input-samples.ts';
+import { splitAt, fileOf, places } from '../support/input-samples.ts';
 import { CliHost, type CliResult, finished, MAIN } from './cli-process.ts';
 import { storeWith, withStore } from './store-fixture.ts';
 
@@ -68,11 +68,11 @@ for (const [flags, query] of MODES) {
     const lines = fc.array(fc.oneof({ arbitrary: good, weight: 8 }, fc.constantFrom('', ' ', '[', '{"key":1}\r')));
     let runs = 0;
     await fc.assert(
-      fc.property(lines.chain(fileOf), places, async (file, cuts) => {
+      fc.property(lines.chain(fileOf), places, async (file, splits) => {
         const name = `s${(runs += 1)}`;
         const request = client.start('POST', `/v1/streams/${name}/records?create=true&${query}`);
         const answered = answerOf(request);
-        for (const chunk of cutAt(file, cuts)) await setImmediate(request.write(chunk));
+        for (const chunk of splitAt(file, splits)) await setImmediate(request.write(chunk));
         request.end();
         const answer = (await answered).json<{ code?: string; details?: object; warnings?: string[] }>();
         const { stderr } = await host.run(['ingest', dir, name, '--json', ...flags], file);

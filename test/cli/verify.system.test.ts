@@ -62,10 +62,10 @@ suite('verify', () => {
   test('it counts truncated and trimmed records in the log, which ls and info leave out', async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open({ wal: { ...SMALL_WAL, flushInterval: 3_600_000 } });
-    const [cut, trimmed] = [await store.stream('cut'), await store.stream('trimmed')];
-    for (const stream of [cut, trimmed]) await stream.appendMany(numbered(10));
-    await cut.truncate({ after: 1 });
-    await cut.append('again');
+    const [truncated, trimmed] = [await store.stream('cut'), await store.stream('trimmed')];
+    for (const stream of [truncated, trimmed]) await stream.appendMany(numbered(10));
+    await truncated.truncate({ after: 1 });
+    await truncated.append('again');
     await trimmed.trim(6);
     const json = async (...args: string[]): Promise<Report & { streams: Report[] }> =>
       JSON.parse(await host.succeed([...args, '--json'])) as Report & { streams: Report[] };

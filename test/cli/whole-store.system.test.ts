@@ -112,13 +112,17 @@ test('a consumer of a feed is marked if its next record was removed, but not for
   const server = await serve(store, { port: 0 });
   atEnd(t, () => server.close());
   const feed = await store.feed('f', { prefix: 's' });
-  const [old, cut, last] = [await store.stream('s-old'), await store.stream('s-cut'), await store.stream('s-last')];
-  for (const stream of [old, cut, last]) await stream.appendMany(['a', 'b', 'c']);
+  const [old, truncated, last] = [
+    await store.stream('s-old'),
+    await store.stream('s-cut'),
+    await store.stream('s-last'),
+  ];
+  for (const stream of [old, truncated, last]) await stream.appendMany(['a', 'b', 'c']);
   for (const [name, position] of Object.entries({ late: 0, prompt: 1, cut: 3, stranded: 6, done: 8 }))
     await feed.storeOffset(name, position, { durable: true });
   await old.trim(2);
-  await cut.truncate({ after: 0 });
-  await cut.append('d');
+  await truncated.truncate({ after: 0 });
+  await truncated.append('d');
   const marked = async (place: string): Promise<string[]> => {
     const { consumers } = JSON.parse(await host.succeed(['offsets', place, '--json'])) as {
       consumers: { reference: string; overtaken?: true }[];

@@ -46,7 +46,7 @@ describe('xxh64', () => {
     assert.equal(xxh64(shared), xxh64(bytes));
   });
 
-  it('hashes tens of MiB as the sum of its pieces, wherever they are cut', () => {
+  it('hashes tens of MiB as the sum of its pieces, wherever they are split', () => {
     const bytes = pattern(24 * MIB + 13);
     const whole = xxh64(bytes, 7n);
     const pieces = [bytes.subarray(0, 1), bytes.subarray(1, 5 * MIB + 3), bytes.subarray(5 * MIB + 3)];
@@ -58,10 +58,15 @@ describe('xxh64', () => {
   it('agrees between one piece and many at every size', async () => {
     const bytes = pattern(300 * 1024);
     await fc.assert(
-      fc.property(fc.nat(bytes.length), fc.nat(bytes.length), fc.bigInt(0n, (1n << 64n) - 1n), (length, cut, seed) => {
-        const whole = bytes.subarray(0, length);
-        assert.equal(xxh64Parts([whole.subarray(0, cut), whole.subarray(cut)], seed), xxh64(whole, seed));
-      }),
+      fc.property(
+        fc.nat(bytes.length),
+        fc.nat(bytes.length),
+        fc.bigInt(0n, (1n << 64n) - 1n),
+        (length, split, seed) => {
+          const whole = bytes.subarray(0, length);
+          assert.equal(xxh64Parts([whole.subarray(0, split), whole.subarray(split)], seed), xxh64(whole, seed));
+        },
+      ),
       { numRuns: 200 },
     );
   });

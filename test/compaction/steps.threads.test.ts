@@ -5,7 +5,7 @@ import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
 import { JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
 import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.ts';
-import { cutSteps, InputRuns } from '../../src/compaction/job/step-planner.ts';
+import { splitIntoSteps, InputRuns } from '../../src/compaction/job/step-planner.ts';
 import { coded } from '../support/test-store.ts';
 import { Crowd } from './crowd.ts';
 import { streamed } from './streamed-store.ts';
@@ -25,7 +25,7 @@ test('steps take every run once, and stay within their limits', async () => {
       });
       const within = { ...JOB_LIMITS, stepRuns: 7, streamInputs: 3, maxBytes: 70 };
       const taken: number[][] = objects.map(() => []);
-      for (const { inputKeys, range } of atOnce(cutSteps({ kind, inputKeys: [], hints: {} }, inputs, within))) {
+      for (const { inputKeys, range } of atOnce(splitIntoSteps({ kind, inputKeys: [], hints: {} }, inputs, within))) {
         const runs = inputKeys.map(Number).flatMap((key) => {
           const ids = objects[key]!.filter((id) => id >= range!.from && id < range!.to);
           taken[key]!.push(...ids);
@@ -47,7 +47,7 @@ test('inputs whose runs of a stream alternate share a step, beyond its runs but 
       return new InputRuns({ key: String(key), liveRuns: runs.length }).add(runs);
     });
     const within = { ...JOB_LIMITS, stepRuns: 4, maxBytes };
-    const steps = atOnce(cutSteps({ kind: 'merge', inputKeys: [], hints: {} }, inputs, within));
+    const steps = atOnce(splitIntoSteps({ kind: 'merge', inputKeys: [], hints: {} }, inputs, within));
     return steps.map(({ inputKeys }) => inputKeys.join(''));
   };
   const objects = [[0], [1, 3, 5, 7], [2, 4, 6], [8, 9, 10], [11, 12, 13]];

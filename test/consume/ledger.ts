@@ -30,7 +30,7 @@ export interface Entries {
   hasOffset: boolean;
   /** Whether the offset was moved, and the lowest offset that a truncation has freed, since a start has seen them. */
   isMoved?: boolean;
-  cut?: number;
+  truncatedAt?: number;
   /** So many have been counted. */
   deadLetters: number;
 }
@@ -65,7 +65,7 @@ export class Ledger {
 
   /** A start has applied all moves and truncations. */
   caughtUp(): void {
-    Object.assign(this.entries, { isMoved: false, cut: undefined });
+    Object.assign(this.entries, { isMoved: false, truncatedAt: undefined });
   }
 
   handled(id: number, workTime: number): void {
@@ -84,9 +84,9 @@ export class Ledger {
   }
 
   reported(from: number, to: number): void {
-    const { jobs, isMoved, cut = Infinity } = this.entries;
-    // After a move, and a trim up to the cut, nothing tells which copies were truncated.
-    const isHidden = isMoved === true && jobs[cut - 1]?.removal !== undefined;
+    const { jobs, isMoved, truncatedAt = Infinity } = this.entries;
+    // After a move, and a trim up to the truncation, nothing tells which copies were truncated.
+    const isHidden = isMoved === true && jobs[truncatedAt - 1]?.removal !== undefined;
     for (const job of jobs.slice(from, to)) {
       assert.ok(job.removal !== undefined, `job ${job.id} is reported, but was not removed`);
       assert.ok(
@@ -138,7 +138,7 @@ export class Ledger {
   /** Of the consumed stream, whose places are used again. */
   truncated(after: number): void {
     this.entries.jobs.length = after + 1;
-    this.entries.cut = Math.min(this.entries.cut ?? Infinity, after + 1);
+    this.entries.truncatedAt = Math.min(this.entries.truncatedAt ?? Infinity, after + 1);
     if (after < 0) this.entries.hasOffset = false;
     const saved = this.#saved.filter((place) => place <= after);
     this.restarted();

@@ -18,19 +18,19 @@ export function emptiedStreams(open: OpenCoordinator): void {
     let coordinator = opened.coordinator;
     const old = { firstTimestamp: 5, lastTimestamp: 5 };
     const trimmed = await makeStream(coordinator, 'trimmed', { retention });
-    const cut = await makeStream(coordinator, 'cut', { retention });
-    await commitRuns(coordinator, [sampleRun(trimmed, 0, 1, NOW), sampleRun(cut, 0, 1, old)]);
-    await commitRuns(coordinator, [sampleRun(trimmed, 1, 1, old), sampleRun(cut, 1, 1, NOW)]);
+    const truncated = await makeStream(coordinator, 'cut', { retention });
+    await commitRuns(coordinator, [sampleRun(trimmed, 0, 1, NOW), sampleRun(truncated, 0, 1, old)]);
+    await commitRuns(coordinator, [sampleRun(trimmed, 1, 1, old), sampleRun(truncated, 1, 1, NOW)]);
     await coordinator.trim(trimmed, 1);
     opened = await opened.reopen();
     coordinator = opened.coordinator;
     await coordinator.trim(trimmed, 2);
-    await coordinator.truncateStream({ streamId: cut, nextOffset: 0, epoch: 1 });
+    await coordinator.truncateStream({ streamId: truncated, nextOffset: 0, epoch: 1 });
 
     clock.advance(1_000);
     assert.deepEqual(await coordinator.emptiedStreams(), []);
     clock.advance(1);
-    assert.deepEqual(await coordinator.emptiedStreams(), [trimmed, cut]);
+    assert.deepEqual(await coordinator.emptiedStreams(), [trimmed, truncated]);
   });
 
   test('emptied streams are listed and deleted by one rule, also after reopening', async (t) => {

@@ -14,14 +14,14 @@ const storedBytes = async (store: Store) => (await store.objects()).reduce((sum,
 const noises = (count: number, bytes: number) => Array.from({ length: count }, () => noise(bytes));
 
 suite('space', () => {
-  for (const cut of ['trim', 'truncate'] as const) {
-    test(`that a ${cut} frees within runs is reclaimed, however few of their offsets it takes`, async (t) => {
+  for (const removal of ['trim', 'truncate'] as const) {
+    test(`that a ${removal} frees within runs is reclaimed, however few of their offsets it takes`, async (t) => {
       const store = await new SimulatedHost(t).open();
       const stream = await store.stream('s');
       const parts = [noises(4, 100_000), noises(1_000, 8)];
-      for (const part of cut === 'trim' ? parts : parts.reverse()) await stream.appendMany(part);
+      for (const part of removal === 'trim' ? parts : parts.reverse()) await stream.appendMany(part);
       await store.flush();
-      await (cut === 'trim' ? stream.trim(4) : stream.truncate({ after: 999 }));
+      await (removal === 'trim' ? stream.trim(4) : stream.truncate({ after: 999 }));
       await store.flush();
       assert.equal((await store.compact()).jobs, 1);
       assert.ok((await storedBytes(store)) < 40_000);

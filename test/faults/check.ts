@@ -104,9 +104,9 @@ export async function checkReads(store: Store, oracle: Oracle, moment: number): 
     const records = history.after(changes.slice(0, acknowledged));
     for (let offset = firstOffset; offset < records.length; offset += 1) {
       const found = content.get(offset);
-      // What is not acknowledged may have cut it, or key compaction replaced it.
-      const isCut = versions.some((version) => version[offset] !== records[offset]);
-      if (found === undefined && (isCut || name === KEYED)) continue;
+      // What is not acknowledged may have truncated it, or key compaction replaced it.
+      const isTruncated = versions.some((version) => version[offset] !== records[offset]);
+      if (found === undefined && (isTruncated || name === KEYED)) continue;
       const known = versions.some((version) => version[offset]?.value === found?.value);
       assert.ok(found !== undefined && known, `${name}: ${offset} was acknowledged and cannot be read`);
     }
@@ -217,18 +217,18 @@ function shown(record: ModelRecord | undefined): string {
 
 function checkConsumers({ firstOffset, offsets }: SeenStream, history: StreamHistory, moment: number): void {
   const { name } = history;
-  const cuts = history.changes.flatMap(({ content, startedAt }) =>
+  const truncatedAt = history.changes.flatMap(({ content, startedAt }) =>
     content.type === 'truncate' && startedAt < moment ? [content.nextOffset - 1] : [],
   );
   for (const reference of CONSUMERS) {
     const { values, sure } = StreamHistory.possible(history.offsets.get(reference) ?? [], moment);
     const offset = offsets.get(reference);
     if (offset === undefined) {
-      const evicted = values.some((value) => value + 1 < firstOffset) || cuts.length > 0;
+      const evicted = values.some((value) => value + 1 < firstOffset) || truncatedAt.length > 0;
       assert.ok(!sure || evicted, `${name}: ${reference} is gone, ${values.join(' or ')} was stored`);
       continue;
     }
-    const known = values.includes(offset) || cuts.includes(offset);
+    const known = values.includes(offset) || truncatedAt.includes(offset);
     assert.ok(known, `${name}: ${reference} is at ${offset}, ${values.join(' or ')} was stored`);
   }
 }

@@ -93,7 +93,7 @@ for (const [nextOffset, expected] of [
   [3, 'PPP P'],
   [1, 's P'],
 ] as const) {
-  test(`a piece is not reused where a truncation has cut it: at ${nextOffset}`, async () => {
+  test(`a piece is not reused where a truncation has shortened it: at ${nextOffset}`, async () => {
     const lane = await open();
     block(lane, [1, 1, 1, 1, 1, 1]);
     lane.truncate(1, nextOffset);

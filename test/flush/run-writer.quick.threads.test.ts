@@ -83,7 +83,7 @@ test('a truncation that nothing follows raises the epoch of its run', async () =
   assert.equal((await stream.coordinator.streamTotals(stream.streamId)).epoch, 2);
 });
 
-test('whatever is flushed and cut, the coordinator takes it and opening finds what the log says', async () => {
+test('whatever is flushed and truncated, the coordinator takes it and opening finds what the log says', async () => {
   const share = anyShare();
   const step = fc.oneof(
     fc.record({ do: fc.constant('append' as const), count: fc.integer({ min: 1, max: 4 }), publisher: fc.boolean() }),
@@ -97,7 +97,7 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
       const { log, coordinator } = stream;
       const truth = new TrackingState();
       let publishingId = 0;
-      let cuts = false;
+      let truncates = false;
       for (const move of [...steps, { do: 'flush' as const, snapshot: false }]) {
         if (move.do === 'append') {
           const values = Array.from({ length: move.count }, (_, index) => `${log.epoch}/${log.nextOffset + index}`);
@@ -106,8 +106,8 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
           if (move.publisher) truth.published('p', publishingId, log.nextOffset - 1);
         } else if (move.do === 'truncate') {
           log.truncate(Math.round(move.share * log.nextOffset));
-          truth.cut(log.nextOffset);
-          cuts = true;
+          truth.truncate(log.nextOffset);
+          truncates = true;
         } else if (move.do === 'store') {
           if (log.nextOffset === 0) continue;
           const entry = {
@@ -119,9 +119,10 @@ test('whatever is flushed and cut, the coordinator takes it and opening finds wh
           truth.apply([entry]);
         } else {
           if (log.positions.length === 0) continue;
-          // Runs that are cut off take their tracking with them: the store puts a snapshot into every flush that cuts.
-          await stream.flush(move.snapshot || cuts ? truth.snapshot() : undefined);
-          cuts = false;
+          // Runs that are cut off take their tracking with them: the store puts a snapshot into every flush that
+          // truncates.
+          await stream.flush(move.snapshot || truncates ? truth.snapshot() : undefined);
+          truncates = false;
           const totals = await coordinator.streamTotals(stream.streamId);
           assert.deepEqual(
             [totals.nextOffset, totals.epoch, totals.records],

@@ -1,10 +1,10 @@
-/** What the frames of a slot generation come to, held against a plain array that is appended to and cut. */
+/** What the frames of a slot generation come to, held against a plain array that is appended to and truncated. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { type SettledFrames, settleFrames } from '../../src/flush/stream-frames.ts';
-import { cutFrame } from '../../src/record/frame-cut.ts';
+import { truncatedFrame } from '../../src/record/frame-truncation.ts';
 import { readFrameHeader } from '../../src/record/frame-reader.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
@@ -16,11 +16,11 @@ import { FrameLog, type LoggedRecord } from '../support/frame-log.ts';
 /** Readable records of what was settled. */
 function recordsOf(log: FrameLog, settled: SettledFrames): LoggedRecord[] {
   return settled.frames.flatMap((at) => {
-    const cutAt = settled.cutAt?.get(at) ?? Infinity;
+    const truncatedAt = settled.truncatedAt?.get(at) ?? Infinity;
     const frame =
-      cutAt === Infinity
+      truncatedAt === Infinity
         ? log.bytes.slice(at, at + readFrameHeader(log.view, at).frameBytes)
-        : cutFrame(log.bytes, at, cutAt);
+        : truncatedFrame(log.bytes, at, truncatedAt);
     assert.equal(readFrameHeader(viewOf(frame), 0).frameBytes, frame.length);
     const batch = RecordBatch.decode(frame, { name: 'the log', baseOffset: 0 }, 0, Infinity);
     return [...batch].map(({ offset, value, epoch }) => ({ offset, value: String(value), epoch }));
@@ -76,7 +76,7 @@ function run(log: FrameLog, move: Step, ids: Map<string, number>): void {
   }
 }
 
-test('slot generations settle to the records, the end and the epoch of a plain array, however often it is cut', async () => {
+test('slot generations settle to the records, the end and the epoch of a plain array, however often it is truncated', async () => {
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const log = new FrameLog();
@@ -100,7 +100,7 @@ test('slot generations settle to the records, the end and the epoch of a plain a
         for (const at of frames) {
           const frame = readFrameHeader(log.view, at);
           assert.equal(frame.firstOffset, end);
-          end = settled.cutAt?.get(at) ?? end + frame.offsetSpan;
+          end = settled.truncatedAt?.get(at) ?? end + frame.offsetSpan;
         }
         assert.equal(end, settled.nextOffset);
         stored.push(...recordsOf(log, settled));
@@ -151,12 +151,12 @@ test('no tracking outlives its record: not in a slot generation, not behind a sn
   );
 });
 
-test('a truncation right where the stream ends cuts no frame, and still raises the epoch', () => {
+test('a truncation right where the stream ends shortens no frame, and still raises the epoch', () => {
   const log = new FrameLog(100);
   log.append(['a', 'b'], { reference: 'p', publishingId: 2 });
   log.truncate(102);
   const settled = settleFrames(log.view, log.positions);
-  assert.equal(settled.cutAt?.size, 0);
+  assert.equal(settled.truncatedAt?.size, 0);
   assert.equal(settled.truncation, undefined);
   assert.equal(settled.epoch, 1);
   assert.equal(settled.nextOffset, 102);

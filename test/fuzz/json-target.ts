@@ -1,5 +1,5 @@
 /** The reader of `--format json`, against `JSON.parse`, and with the kernel against without it. */
-import { cutAt } from '../support/input-samples.ts';
+import { splitAt } from '../support/input-samples.ts';
 import { assertAgreesWithParse, splitOf } from '../support/json-elements.ts';
 import type { Target } from './target.ts';
 
@@ -18,9 +18,9 @@ export const jsonTarget: Target = {
   repair: () => undefined,
   run: (bytes) => {
     const text = Buffer.from(bytes);
-    const cut = (all: Buffer): Buffer[] => cutAt(all, [...bytes.subarray(-3)]);
-    assertAgreesWithParse(text, cut);
-    splitOf(cut(text));
-    splitOf(cut(text), 'inner.list', 40);
+    const split = (all: Buffer): Buffer[] => splitAt(all, [...bytes.subarray(-3)]);
+    assertAgreesWithParse(text, split);
+    splitOf(split(text));
+    splitOf(split(text), 'inner.list', 40);
   },
 };

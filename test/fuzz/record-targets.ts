@@ -80,7 +80,7 @@ const frames: Target = {
 };
 
 const ENTRIES = encodeTracking([
-  { type: TRACKING_ENTRY.cut, offset: 7 },
+  { type: TRACKING_ENTRY.truncation, offset: 7 },
   { type: TRACKING_ENTRY.offset, reference: 'billing', offset: 5 },
   { type: TRACKING_ENTRY.offsetRemoved, reference: 'audit' },
   { type: TRACKING_ENTRY.publisher, reference: 'sensör-7', publishingId: 42, offset: 6 },

@@ -87,7 +87,7 @@ export function report(message: Report): void {
   }
 }
 
-/** Cuts what arrives into reports; a last line that was cut off by the kill is none. */
+/** Splits what arrives into reports; a last line that was cut off by the kill is none. */
 export class ReportReader {
   #rest = '';
 

@@ -232,7 +232,7 @@ test('a header must lie in the first MiB, but a first row need not', async () =>
   assert.equal((await outcome(`1,${long}\n`, ['a', 'b'])).records.length, 1);
 });
 
-test('without quoting, the header and the first rows are cut alike', async () => {
+test('without quoting, the header and the first rows are split alike', async () => {
   const input = '"a\tb\n"1\t"x"\n2\t\t3\n4"\t""\n';
   const { values, notes } = await read(input, { quote: 'none', headerLine: 1 });
   assert.deepEqual(values, [String.raw`{"\"a":"\"1","b":"\"x\""}`, String.raw`{"\"a":"4\"","b":"\"\""}`]);

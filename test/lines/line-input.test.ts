@@ -8,7 +8,7 @@ import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { BoundedAppender, listOf } from '../../src/products/lines/bounded-appender.ts';
 import { appendLines, type LineInputOptions } from '../../src/products/lines/line-input.ts';
 import { LineLedger } from '../../src/products/lines/line-ledger.ts';
-import { cutAt, fileOf, places } from '../support/input-samples.ts';
+import { splitAt, fileOf, places } from '../support/input-samples.ts';
 
 const memory = lineMemory(1, 4_096);
 const KEYED = { keyField: 'id' };
@@ -90,9 +90,9 @@ suite('decoding', () => {
     const line = fc.string({ unit: fc.constantFrom('a', ' ', 'ä', '€', '😀', '\u0a0d', '\u2028') });
     const files = fc.array(line).chain((lines) => fc.tuple(fc.constant(lines), fileOf(lines)));
     await fc.assert(
-      fc.property(files, places, async ([lines, file], cuts) => {
+      fc.property(files, places, async ([lines, file], splits) => {
         const values = lines.map((text) => Buffer.from(text).toString('latin1'));
-        assert.deepEqual(await outcomeOf(cutAt(file, cuts)), { values, warnings: [] });
+        assert.deepEqual(await outcomeOf(splitAt(file, splits)), { values, warnings: [] });
       }),
       { numRuns: 400 },
     );
@@ -438,8 +438,8 @@ suite('forms', () => {
   test('JSON gives the same records in every encoding and compression', async () => {
     const file = fileOf(JSON.stringify(objects, null, 2).split('\n'));
     await fc.assert(
-      fc.property(file, places, async (bytes, cuts) => {
-        assert.deepEqual(await outcomeOf(cutAt(bytes, cuts), JSON_FORMAT), { values: lines, warnings: [] });
+      fc.property(file, places, async (bytes, splits) => {
+        assert.deepEqual(await outcomeOf(splitAt(bytes, splits), JSON_FORMAT), { values: lines, warnings: [] });
       }),
     );
   });
@@ -491,8 +491,8 @@ suite('rejects', () => {
         aside += String(part) + (reason ? '\n' : '');
         return part.length + (reason ? 1 : 0);
       });
-      const cuts = Array.from({ length: bytes.length / size }, (_, index) => index * size);
-      const { values, error } = await outcomeOf(cutAt(bytes, cuts), { ...options, ledger });
+      const splits = Array.from({ length: bytes.length / size }, (_, index) => index * size);
+      const { values, error } = await outcomeOf(splitAt(bytes, splits), { ...options, ledger });
       assert.equal(ledger.positionAfter(Infinity).rejectedBytes, aside.length);
       results.push([values, aside, error]);
     }

@@ -219,14 +219,14 @@ describe('a memtable', () => {
     assert.equal(memtable.hasTruncations(), false);
   });
 
-  it('ends a durable frame where a truncation cut it', async () => {
+  it('ends a durable frame where a truncation shortened it', async () => {
     const lane = await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] }));
     lane.batch(1, 'a', 'b', 'c');
     lane.memtable.truncate(1, 2, lane.durableEnd);
     assert.equal(lane.memtable.durableNextOffset(1, lane.durableEnd), 2);
   });
 
-  it('cuts the frame that a truncation ends in', async () => {
+  it('shortens the frame that a truncation ends in', async () => {
     const lane = await SteppedLane.open(new SimulatedDisk({ directories: [DIRECTORY] }));
     for (const value of ['a', 'bb', 'ccc']) lane.append(1, value);
     lane.producer.closeBlock();

@@ -64,7 +64,7 @@ describe('the index of a stream', () => {
     assert.equal(index.floor(30_000), 0);
   });
 
-  it('answers as an array of frames would, whatever is added, dropped and cut', async () => {
+  it('answers as an array of frames would, whatever is added, dropped and truncated', async () => {
     const steps = fc.array(
       fc.oneof(
         fc.record({ add: fc.integer({ min: 1, max: 60 }) }),
@@ -119,7 +119,7 @@ describe('the index of a stream', () => {
     assert.throws(() => index.firstOffset(-1), { name: 'AssertionError' });
   });
 
-  it('forgets frames behind a truncation, and cuts the one across it', async () => {
+  it('forgets frames behind a truncation, and shortens the one across it', async () => {
     await fc.assert(
       fc.property(fc.nat(70), fc.nat(70), (first, second) => {
         const { index, frames } = indexOf(20, 6);
@@ -129,7 +129,7 @@ describe('the index of a stream', () => {
         const left = frames.filter(({ firstOffset }) => firstOffset < end);
         assert.equal(index.length, left.length);
         for (const [frame, { firstOffset }] of left.entries()) {
-          const last = Math.min(firstOffset + 3, index.cutAt(frame));
+          const last = Math.min(firstOffset + 3, index.truncatedAt(frame));
           assert.equal(last, Math.min(firstOffset + 3, end));
         }
       }),

@@ -81,7 +81,7 @@ test('while the ring is full everything stored shares one turn, and goes in as i
   const second = tracker.store('b', 2, true);
   await tracker.store('a', 8, false);
   simulation.advance(20_000);
-  tracker.cut(6, 0);
+  tracker.truncate(6, 0);
   assert.equal(tracker.offset('a'), 5);
   assert.equal(simulation.log.length, 0);
   assert.ok(tracker.state.isEmpty, 'the state claims nothing that is not in the log');
@@ -235,8 +235,8 @@ test('a snapshot at any moment equals the log so far, and the deltas behind it c
           tracker.published(move.name, publishingId, move.offset);
           truth.published(move.name, publishingId, move.offset);
         } else if (move.do === 'cut') {
-          tracker.cut(move.offset, 0);
-          truth.cut(move.offset);
+          tracker.truncate(move.offset, 0);
+          truth.truncate(move.offset);
         } else if (move.do === 'seal') {
           const snapshot = tracker.takeSnapshot();
           if (snapshot === undefined) continue;
@@ -266,7 +266,7 @@ test('a truncation also takes back the offsets that are shown while batches are 
   };
   await tracker.store('a', 9, true);
   const before = placed(8);
-  tracker.cut(3, 0);
+  tracker.truncate(3, 0);
   const after = placed(1);
   assert.equal(tracker.position('a').offset, 2);
   tracker.batched.durable(before);
@@ -274,6 +274,6 @@ test('a truncation also takes back the offsets that are shown while batches are 
   tracker.batched.durable(after);
   assert.equal(tracker.position('a').offset, 1);
   placed(2);
-  tracker.cut(0, 0);
+  tracker.truncate(0, 0);
   assert.equal(tracker.position('a').offset, undefined);
 });

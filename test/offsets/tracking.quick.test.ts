@@ -307,8 +307,10 @@ for (const tracking of [
   });
 }
 
-/** How the next opening comes to a stream that was cut: with what options. */
-const AFTER_A_CUT: Readonly<Record<string, (folder: StoreFolder, store: Store) => Promise<Partial<OpenOptions>>>> = {
+/** How the next opening comes to a stream that was truncated: with what options. */
+const AFTER_A_TRUNCATION: Readonly<
+  Record<string, (folder: StoreFolder, store: Store) => Promise<Partial<OpenOptions>>>
+> = {
   'after a flush': async (_folder, store) => {
     await store.close();
     return {};
@@ -319,7 +321,7 @@ const AFTER_A_CUT: Readonly<Record<string, (folder: StoreFolder, store: Store) =
     wal: { ...SMALL_WAL, slotBytes: 2 * SMALL_WAL.slotBytes },
   }),
 };
-for (const [when, end] of Object.entries(AFTER_A_CUT)) {
+for (const [when, end] of Object.entries(AFTER_A_TRUNCATION)) {
   test(`a truncation leaves the consumers and publishers below it as they were, ${when}`, async (t) => {
     const folder = new StoreFolder(t, SINGLE_THREAD);
     const store = await folder.open();
@@ -328,7 +330,7 @@ for (const [when, end] of Object.entries(AFTER_A_CUT)) {
     await stream.storeOffset('gone', 0, { durable: true });
     await store.flush();
     await stream.deleteOffset('gone', { durable: true });
-    // The newest snapshot lies beside records that are cut.
+    // The newest snapshot lies beside records that are truncated.
     for (const value of ['cut', 'cut as well']) {
       await stream.append(value);
       await stream.storeOffset('billing', 1, { durable: true });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { openStore, texts } from '../support/test-store.ts';
 
-test('what is published after a call of truncate is neither cut nor a duplicate of what is', async (t) => {
+test('what is published after a call of truncate is neither truncated nor a duplicate of what is', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('s');
   const publisher = stream.publisher('p');

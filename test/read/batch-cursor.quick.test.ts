@@ -205,7 +205,7 @@ test('a slow reader is told when a trim overtakes it, or goes on where it may', 
   await stream.trim(500);
   await assert.rejects(collect(told), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE', '500'));
   const rest = (await collect(goesOn)).flatMap((batch) => [...batch]);
-  // What the reader had already found may still come; then it skips once, from there to the cut.
+  // What the reader had already found may still come; then it skips once, from there to the truncation.
   const before = rest.filter(({ offset }) => offset < 500);
   assertDense(before, first.nextOffset);
   assertDense(rest.slice(before.length), 500);

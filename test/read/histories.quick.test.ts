@@ -41,7 +41,7 @@ class History {
   async change(): Promise<void> {
     const random = this.#random;
     const kind = random.below(10);
-    const cut = random.below(1 + Math.floor(this.#rows.length / 3));
+    const removed = random.below(1 + Math.floor(this.#rows.length / 3));
     if (kind < 4) {
       const bytes = [10, 3_000, 20_000, 20_000][kind]!;
       const rows = Array.from({ length: 1 + random.below(50) }, (_, index) => ({
@@ -54,10 +54,10 @@ class History {
     } else if (kind < 7) await this.#store.flush();
     else if (kind === 7) await this.#merge();
     else if (kind === 8) {
-      this.#rows = this.#rows.slice(cut);
-      await this.#stream.trim((this.#firstOffset += cut));
+      this.#rows = this.#rows.slice(removed);
+      await this.#stream.trim((this.#firstOffset += removed));
     } else {
-      this.#rows.length -= cut;
+      this.#rows.length -= removed;
       await this.#stream.truncate({ after: this.#firstOffset + this.#rows.length - 1 });
     }
   }

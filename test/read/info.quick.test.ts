@@ -69,7 +69,7 @@ test('consumer offsets and publishers count neither as records nor as user bytes
   assert.ok((await (await store.stream('a')).info()).trackingBytes > 0);
 });
 
-test('after a trim the records left are counted, wherever the cut lies', async (t) => {
+test('after a trim the records left are counted, wherever the trim ends', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('a');
   for (let round = 0; round < 4; round += 1) {

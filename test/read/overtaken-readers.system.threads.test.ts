@@ -1,4 +1,4 @@
-/** Readers that stand open while what they were going to read is removed, cut, or moved into segments. */
+/** Readers that stand open while what they were going to read is removed, truncated, or moved into segments. */
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
 import type { RecordBatch, Store, Stream } from '../../src/index.ts';
@@ -163,7 +163,7 @@ async function seesAsMuch(reader: Store, stream: Stream): Promise<void> {
   });
 }
 
-test('in another process, a stream that was cut ends where it was cut', async (t) => {
+test('in another process, a stream that was truncated ends where it was truncated', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();
   const stream = await store.stream('a');
@@ -184,7 +184,7 @@ suite('a reader that has not begun yet', () => {
     for (let turns = 0; turns < 24; turns += 1) {
       const stream = await store.stream(`after ${turns} turns`);
       await stream.appendMany(numbered(10, 'old '));
-      // One that began before the truncation stood behind its cut.
+      // One that began before the truncation stood behind the new end.
       const read = collect(stream.read({ from: 'next', follow: true, limit: 3 })).catch(
         coded('ERR_MILLRACE_STREAM_TRUNCATED'),
       );
@@ -198,7 +198,7 @@ suite('a reader that has not begun yet', () => {
     }
   });
 
-  test('at the end in another process, is told when that was cut and grew again', async (t) => {
+  test('at the end in another process, is told when that was truncated and grew again', async (t) => {
     const { store, stream, reader } = await twoProcesses(t);
     await inRuns(store, stream, [10]);
     await seesAsMuch(reader, stream);
@@ -213,7 +213,7 @@ suite('a reader that has not begun yet', () => {
     await Promise.all(reads);
   });
 
-  test('at the end in another process, goes on there when nothing in front of it was cut', async (t) => {
+  test('at the end in another process, goes on there when nothing in front of it was truncated', async (t) => {
     const { store, stream, reader } = await twoProcesses(t);
     await inRuns(store, stream, [10]);
     await seesAsMuch(reader, stream);
@@ -224,7 +224,7 @@ suite('a reader that has not begun yet', () => {
     assert.deepEqual(await read, ['new 10', 'new 11']);
   });
 
-  test('behind records of a truncation in the ring, is not taken for one that was cut', async (t) => {
+  test('behind records of a truncation in the ring, is not taken for one that was truncated', async (t) => {
     const store = await openStore(t);
     const stream = await store.stream('a');
     await inRuns(store, stream, [10]);

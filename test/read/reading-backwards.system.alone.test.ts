@@ -131,20 +131,21 @@ for (const [name, openWorld] of Object.entries(WORLDS)) {
       const all = await collect(stream.read());
       const found: StreamRecord[] = [];
       const pending = [...meanwhile];
-      let isCut = false;
+      let isTruncated = false;
       try {
         for await (const batch of stream.readBatches({ reverse: true })) {
-          assert.ok(!isCut, 'a truncation of returned records ends the read');
+          assert.ok(!isTruncated, 'a truncation of returned records ends the read');
           if (written === stream) assert.ok(batch.offset(batch.length - 1) >= (await stream.info()).firstOffset);
           found.push(...batch);
-          for (const what of pending.splice(0, 3)) isCut ||= (await apply(world, written, what)) <= found[0]!.offset;
+          for (const what of pending.splice(0, 3))
+            isTruncated ||= (await apply(world, written, what)) <= found[0]!.offset;
         }
       } catch (error) {
         coded('ERR_MILLRACE_STREAM_TRUNCATED')(error);
-        assert.ok(isCut);
+        assert.ok(isTruncated);
       }
       const returned = new Set(found.map(described));
-      const left = new Set(isCut ? [] : (await collect(stream.read())).map(described));
+      const left = new Set(isTruncated ? [] : (await collect(stream.read())).map(described));
       const expected = all.map(described).filter((text) => returned.has(text) || left.has(text));
       assert.deepEqual(found.map(described), expected.reverse());
     });
@@ -327,7 +328,7 @@ test('a truncation before the first record is returned moves the start', async (
 });
 
 for (const after of [7, 14]) {
-  test(`a read-only store learns whether a truncation after ${after} cut what it has returned`, async (t) => {
+  test(`a read-only store learns whether a truncation after ${after} truncated what it has returned`, async (t) => {
     const folder = new StoreFolder(t, SINGLE_THREAD);
     const store = await folder.open();
     const stream = await inRuns(store);

@@ -54,19 +54,19 @@ test('a read from the last record finds it where compaction has taken away what 
   const store = await new StoreFolder(t, SINGLE_THREAD).open({ wal: WAL, compaction: false });
   let number = 0;
   await fc.assert(
-    fc.property(records, fc.nat(), async (values, cut) => {
+    fc.property(records, fc.nat(), async (values, truncatedAt) => {
       number += 1;
       const stream = await store.stream(`s${number}`, { cleanup: 'compact' });
       for (const { key, bytes } of values) await stream.append(Buffer.alloc(bytes, key), { key });
       await store.flush();
       await store.compact({ stream: stream.name, force: true });
-      await stream.truncate({ after: cut % values.length });
+      await stream.truncate({ after: truncatedAt % values.length });
       const left = await offsetsFrom(stream, 0);
       const last = async (): Promise<number[]> =>
         (await collect(stream.read({ from: 'last' }))).map(({ offset }) => offset);
       assert.deepEqual(await last(), left.slice(-1));
       await stream.append('behind it');
-      assert.deepEqual(await last(), [(cut % values.length) + 1]);
+      assert.deepEqual(await last(), [(truncatedAt % values.length) + 1]);
     }),
     { numRuns: 25 },
   );

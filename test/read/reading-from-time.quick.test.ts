@@ -54,7 +54,7 @@ test('a read from a late time leaves the chunks in front of it alone', async (t)
   assert.ok(Math.min(...positions) > (RECORDS / 2) * RECORD_BYTES, `read at ${positions.join()}`);
 });
 
-test('a time that only records behind a cut had is looked for in what was appended there since', async (t) => {
+test('a time that only records behind a truncation had is looked for in what was appended there since', async (t) => {
   const subject = await start(t);
   await subject.stream.truncate({ after: 49 });
   await append(subject, 10, 1_095);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { Truncations } from '../../src/read/truncations.ts';
 
-test('the lowest cut behind a number of truncations, or an epoch, is the least offset that those went on at', async () => {
+test('the lowest end behind a number of truncations, or an epoch, is the least offset that those went on at', async () => {
   await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 20 }), { maxLength: 30 }), (offsets) => {
       const truncations = new Truncations();

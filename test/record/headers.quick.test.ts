@@ -1,9 +1,9 @@
-/** Headers in frames: what is written is read, kept by cuts and filters, and never believed unchecked. */
+/** Headers in frames: what is written is read, kept by truncations and filters, and never believed unchecked. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
-import { cutFrame } from '../../src/record/frame-cut.ts';
+import { truncatedFrame } from '../../src/record/frame-truncation.ts';
 import { FrameFilter } from '../../src/record/frame-filter.ts';
 import { FRAME_FIELD, FRAME_FLAG } from '../../src/record/frame-format.ts';
 import { frameTimestamps, readFrameHeader } from '../../src/record/frame-reader.ts';
@@ -72,14 +72,14 @@ suite('a frame with headers', () => {
     );
   });
 
-  test('keeps them when it is cut or filtered, and loses its flag with the last of them', async () => {
+  test('keeps them when it is truncated or filtered, and loses its flag with the last of them', async () => {
     const filter = new FrameFilter();
     await fc.assert(
       fc.property(records, fc.nat(255), (written, bits) => {
         const frame = encodeFrame(written);
         const all = decode(frame);
         const below = all.slice(0, 1 + (bits % all.length));
-        checkHolds(cutFrame(frame, 0, (below.at(-1)?.offset ?? 0) + 1), below);
+        checkHolds(truncatedFrame(frame, 0, (below.at(-1)?.offset ?? 0) + 1), below);
 
         const view = viewOf(frame);
         const keeps = ({ index }: { index: number }): boolean => index === 0 || (bits & (1 << index)) !== 0;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { viewOf } from '../../src/base/bytes.ts';
-import { cutFrame } from '../../src/record/frame-cut.ts';
+import { truncatedFrame } from '../../src/record/frame-truncation.ts';
 import type { FilteredFrame } from '../../src/record/frame-filter.ts';
 import { FRAME_HEADER_BYTES, FRAME_KIND } from '../../src/record/frame-format.ts';
 import { readFrameHeader } from '../../src/record/frame-reader.ts';
@@ -25,7 +25,7 @@ for (const length of [0, 1, 7, 8, 15, 16]) {
   test(`a tombstone date changes neither the records nor a publisher's reference of ${length} bytes`, () => {
     const frame = tombstoneOf('p'.repeat(length));
     assert.equal(tombstoneDateOf(frame.view, 0, frame.header), Infinity);
-    assert.equal(tombstoneDateOf(viewOf(cutFrame(frame.bytes, 0, 1)), 0, frame.header), Infinity);
+    assert.equal(tombstoneDateOf(viewOf(truncatedFrame(frame.bytes, 0, 1)), 0, frame.header), Infinity);
     const { bytes, view, header } = withTombstoneDate(withTombstoneDate(frame, 2_000), 1_000);
     assert.deepEqual(readFrameHeader(view, 0), header);
     assert.deepEqual([tombstoneDateOf(view, 0, header), bytes.length], [1_000, frame.header.frameBytes + 8]);

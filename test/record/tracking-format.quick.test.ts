@@ -67,7 +67,7 @@ test('an unknown type, an entry without its reference and a value above 2^53 are
   assert.equal(decodeTracking(changed(0, 6)), undefined);
   assert.equal(decodeTracking(changed(10, 0x20)), undefined);
   assert.equal(decodeTracking(Uint8Array.of(TRACKING_ENTRY.offsetRemoved, 0)), undefined);
-  assert.equal(decodeTracking(Uint8Array.of(TRACKING_ENTRY.cut, 1, 97, 0, 0, 0, 0, 0, 0, 0, 0)), undefined);
+  assert.equal(decodeTracking(Uint8Array.of(TRACKING_ENTRY.truncation, 1, 97, 0, 0, 0, 0, 0, 0, 0, 0)), undefined);
   assert.deepEqual(decodeTracking(new Uint8Array(0)), []);
 });
 

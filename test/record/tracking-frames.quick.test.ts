@@ -36,11 +36,11 @@ test("a publisher's frame says the id of its last record, others say nothing", (
   assert.deepEqual(trackingAt(log, 1), []);
 });
 
-test('a truncation says that the stream was cut', () => {
+test('a truncation says that the stream was truncated', () => {
   const log = new FrameLog(5);
   log.append(['a', 'b']);
   log.truncate(6);
-  assert.deepEqual(trackingAt(log, 1), [{ type: TRACKING_ENTRY.cut, offset: 6 }]);
+  assert.deepEqual(trackingAt(log, 1), [{ type: TRACKING_ENTRY.truncation, offset: 6 }]);
 });
 
 test('lengths that do not fit the frame are not believed', () => {

@@ -26,7 +26,7 @@ const prose = page.text.replaceAll(/\s+/g, ' ');
 const manual = ['consumers', 'api'].map((name) => readFileSync(new URL(`reference/${name}.md`, docs), 'utf8')).join('');
 
 const EXAMPLE: readonly TrackingEntry[] = [
-  { type: TRACKING_ENTRY.cut, offset: 7 },
+  { type: TRACKING_ENTRY.truncation, offset: 7 },
   { type: TRACKING_ENTRY.offset, reference: 'billing', offset: 5 },
   { type: TRACKING_ENTRY.offsetRemoved, reference: 'audit' },
   { type: TRACKING_ENTRY.publisher, reference: 'sensor-7', publishingId: 42, offset: 6 },

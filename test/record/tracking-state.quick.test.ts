@@ -44,12 +44,12 @@ test('entries of a slot generation that are applied twice, as after a crash, cha
   );
 });
 
-test('coalesced entries name each reference once, and cut once at most', async () => {
+test('coalesced entries name each reference once, and truncate once at most', async () => {
   await fc.assert(
     fc.property(entries, (delta) => {
       const short = coalesce(delta);
       const names = short.map((entry) => {
-        if (entry.type === TRACKING_ENTRY.cut) return 'cut';
+        if (entry.type === TRACKING_ENTRY.truncation) return 'cut';
         const isPublisher = entry.type === TRACKING_ENTRY.publisher || entry.type === TRACKING_ENTRY.publisherRemoved;
         return `${isPublisher ? 'publisher' : 'consumer'} ${entry.reference}`;
       });
@@ -71,12 +71,12 @@ test('a snapshot holds the whole state and replaces whatever was there', async (
   );
 });
 
-test('a cut leaves no consumer and no publisher beyond the end, and all others alone', async () => {
+test('a truncation leaves no consumer and no publisher beyond the end, and all others alone', async () => {
   await fc.assert(
     fc.property(entries, fc.nat({ max: 100 }), (history, nextOffset) => {
       const before = stateOf(history);
       const state = stateOf(history);
-      state.cut(nextOffset);
+      state.truncate(nextOffset);
       for (const [reference, offset] of before.offsets) {
         const expected = offset < nextOffset ? offset : nextOffset === 0 ? undefined : nextOffset - 1;
         assert.equal(state.offsets.get(reference), expected);

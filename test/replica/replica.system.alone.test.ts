@@ -55,8 +55,8 @@ suite('a replica', () => {
       const { records } = await restore(scene.target, scene.path(`copy-${readable}`));
       assert.deepEqual([(await backups(scene.target)).at(-1)?.records, records], [readable, readable]);
     };
-    const [trimmed, cut] = [await store.stream('trimmed'), await store.stream('cut')];
-    const streams = [trimmed, cut, await store.stream('deleted')];
+    const [trimmed, truncated] = [await store.stream('trimmed'), await store.stream('cut')];
+    const streams = [trimmed, truncated, await store.stream('deleted')];
     for (const stream of streams) await stream.appendMany(numbered(10));
     await store.flush();
     for (const stream of streams) await stream.appendMany(numbered(10));
@@ -67,10 +67,10 @@ suite('a replica', () => {
     await check(36);
     await trimmed.trim(13);
     await check(27);
-    await cut.truncate({ after: 14 });
+    await truncated.truncate({ after: 14 });
     await check(22);
-    await cut.truncate({ after: 2 });
-    await cut.append('again');
+    await truncated.truncate({ after: 2 });
+    await truncated.append('again');
     await check(11);
   });
 

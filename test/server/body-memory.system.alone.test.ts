@@ -4,7 +4,7 @@ import { suite, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { lineMemory } from '../../src/codec/line-memory.ts';
 import { ByteCollector } from '../../src/products/lines/byte-collector.ts';
-import { LineCutter } from '../../src/products/lines/line-cutter.ts';
+import { LineSplitter } from '../../src/products/lines/line-splitter.ts';
 import { BodyMemory } from '../../src/products/server/body-memory.ts';
 import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { answerOf, served } from './server-fixture.ts';
@@ -20,16 +20,16 @@ function keptBytes(): number {
 suite('bodies in memory', () => {
   test('a line that arrives byte by byte takes little more memory than its bytes', () => {
     const source = Buffer.alloc(300_000, 'a');
-    const cutter = new LineCutter(lineMemory(1, 65_536), MIB, false);
+    const splitter = new LineSplitter(lineMemory(1, 65_536), MIB, false);
     const bytes = new ByteCollector();
     const before = keptBytes();
     for (let index = 0; index < source.length; index += 1) {
-      for (const _lines of cutter.cut(source.subarray(index, index + 1))) assert.fail('no line has ended');
+      for (const _lines of splitter.split(source.subarray(index, index + 1))) assert.fail('no line has ended');
       bytes.push(source.subarray(index, index + 1));
     }
     const grown = keptBytes() - before;
     assert.ok(grown < 8 * MIB, `${grown} bytes for ${2 * source.length} bytes`);
-    assert.deepEqual([cutter.pendingBytes, bytes.take().equals(source)], [source.length, true]);
+    assert.deepEqual([splitter.pendingBytes, bytes.take().equals(source)], [source.length, true]);
   });
 
   test('so many huge ones grow at once as fit, and the others go on in turn, or not at all', async () => {

@@ -1,6 +1,6 @@
 /**
  * Random histories of a whole store against plain lists: appends with and without conditions, batches, reads in both
- * directions, cuts at both ends, metadata, deletions, flushes, merges, kills, and backups and feeds beside them.
+ * directions, removals at both ends, metadata, deletions, flushes, merges, kills, and backups and feeds beside them.
  */
 import assert from 'node:assert/strict';
 import { renameSync, rmSync } from 'node:fs';
@@ -109,7 +109,7 @@ interface ModelStream {
   stored: number;
   first: number;
   /** A run of a segment may have been cut: all of its bytes count as long as it is there. */
-  cut: boolean;
+  hasCutRun: boolean;
 }
 
 /** What `ERR_MILLRACE_OFFSET_CONFLICT` has to tell. */
@@ -180,7 +180,7 @@ class Run {
     else if (action.does === 'write') await this.#write(action.writes);
     else if (action.does === 'merge') await this.#store.compact({ force: true });
     else if (action.does === 'configure') await this.#configure(action);
-    else if (action.does !== 'truncate' || !this.#diskless) await this.#cutOrRead(action);
+    else if (action.does !== 'truncate' || !this.#diskless) await this.#removeOrRead(action);
     this.#changed();
     await this.#feeds.check(this.#store);
     // Not at every step, so that the reader also misses frames.
@@ -234,7 +234,7 @@ class Run {
   }
 
   #modelOf(stream: string): ModelStream {
-    const known = this.#model.get(stream) ?? { values: [], metadata: {}, stored: -1, first: 0, cut: false };
+    const known = this.#model.get(stream) ?? { values: [], metadata: {}, stored: -1, first: 0, hasCutRun: false };
     this.#model.set(stream, known);
     this.#changed();
     return known;
@@ -340,7 +340,7 @@ class Run {
     assert.equal(await this.#store.deleteStream(name), known);
   }
 
-  async #cutOrRead(action: Extract<Step, { does: 'truncate' | 'trim' | 'read' }>): Promise<void> {
+  async #removeOrRead(action: Extract<Step, { does: 'truncate' | 'trim' | 'read' }>): Promise<void> {
     const model = this.#modelOf(action.name);
     const stream = await this.#store.stream(action.name);
     const offset = model.first + Math.floor(action.share * (model.values.length - model.first));
@@ -356,10 +356,10 @@ class Run {
     } else if (action.does === 'trim') {
       await stream.trim(offset);
       model.first = offset;
-      model.cut ||= offset > 0;
+      model.hasCutRun ||= offset > 0;
     } else {
       await stream.truncate({ after: offset - 1 });
-      model.cut ||= offset < model.values.length;
+      model.hasCutRun ||= offset < model.values.length;
       model.values.length = offset;
       model.stored = Math.min(model.stored, offset - 1);
       await assert.rejects(stream.truncate({ after: offset }), coded('ERR_MILLRACE_OFFSET_OUT_OF_RANGE'));
@@ -397,7 +397,7 @@ class Run {
       [...this.#model.keys()].sort(),
     );
     for (const [stream, model] of this.#model) {
-      const { values, metadata, first, cut } = model;
+      const { values, metadata, first, hasCutRun } = model;
       const handle = await store.stream(stream);
       assert.deepEqual(await recordsOf(handle.read()), values.slice(first));
       assert.deepEqual(await recordsOf(handle.read({ reverse: true })), values.slice(first).reverse());
@@ -408,7 +408,7 @@ class Run {
       const end = values.length;
       assert.deepEqual([firstOffset, nextOffset, durableOffset, records], [first, end, end, end - first]);
       const bytes = values.slice(first).reduce((sum, record) => sum + userBytesOf(record), 0);
-      assert.ok(cut ? userBytes >= bytes : userBytes === bytes, `${userBytes} user bytes, ${bytes} expected`);
+      assert.ok(hasCutRun ? userBytes >= bytes : userBytes === bytes, `${userBytes} user bytes, ${bytes} expected`);
     }
   }
 }

@@ -8,7 +8,7 @@ import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 
 const trim = (stream: Stream): Promise<void> => stream.trim(1);
-const cut = (stream: Stream): Promise<void> => stream.truncate({ after: 1 });
+const truncate = (stream: Stream): Promise<void> => stream.truncate({ after: 1 });
 const mixed = (stream: Stream): Promise<unknown> =>
   Promise.all([
     trim(stream),
@@ -23,8 +23,8 @@ for (const scene of [
   { name: 'trims', call: trim, range: [1, 3] },
   { name: 'trims under a deadline', call: trim, range: [1, 3], config },
   { name: 'trims without a WAL', call: trim, range: [1, 3], options: { wal: false as const } },
-  { name: 'truncations', call: cut, range: [0, 2] },
-  { name: 'truncations under a deadline', call: cut, range: [0, 2], config },
+  { name: 'truncations', call: truncate, range: [0, 2] },
+  { name: 'truncations under a deadline', call: truncate, range: [0, 2], config },
   { name: 'mixed calls, in their order,', call: mixed, range: [2, 2], config },
 ]) {
   test(`${scene.name} of 600 streams share a few writes`, async () => {

@@ -69,7 +69,7 @@ interface SlowReader {
   /** It has all records below. */
   offset: number;
   /** Of the truncations since it read last. */
-  lowestCut: number;
+  lowestTruncation: number;
 }
 
 class History {
@@ -119,14 +119,14 @@ class History {
   }
 
   async #readOn(): Promise<void> {
-    this.#reader ??= { batches: this.#stream.readBatches(), offset: this.#first, lowestCut: Infinity };
-    const { batches, offset, lowestCut } = this.#reader;
-    if (offset > lowestCut) {
+    this.#reader ??= { batches: this.#stream.readBatches(), offset: this.#first, lowestTruncation: Infinity };
+    const { batches, offset, lowestTruncation } = this.#reader;
+    if (offset > lowestTruncation) {
       this.#reader = undefined;
       await assert.rejects(batches.next(), coded('ERR_MILLRACE_STREAM_TRUNCATED'));
       return;
     }
-    this.#reader.lowestCut = Infinity;
+    this.#reader.lowestTruncation = Infinity;
     const { value: batch } = await batches.next();
     if (batch === undefined) {
       assert.equal(offset, this.#next, 'a reader ends where the stream does');
@@ -181,13 +181,13 @@ class History {
     await this.#stream.truncate({ after: nextOffset - 1 });
     this.#epoch += 1;
     this.#next = nextOffset;
-    if (this.#reader !== undefined) this.#reader.lowestCut = Math.min(this.#reader.lowestCut, nextOffset);
+    if (this.#reader !== undefined) this.#reader.lowestTruncation = Math.min(this.#reader.lowestTruncation, nextOffset);
     this.#records = this.#records.filter(({ offset }) => offset < nextOffset);
     for (const [name, { offset }] of this.#publishers) if (offset >= nextOffset) this.#publishers.delete(name);
     this.#moveOffsets((offset) => Math.min(offset, nextOffset - 1));
   }
 
-  /** Consumers beyond a cut go back to the end. */
+  /** Consumers beyond a truncation go back to the end. */
   #moveOffsets(move: (offset: number) => number): void {
     const moved = (offset: number | undefined): number | undefined =>
       offset === undefined || move(offset) < 0 ? undefined : move(offset);
@@ -313,7 +313,7 @@ async function play(t: TestContext, steps: readonly Step[]): Promise<void> {
   }
 }
 
-test('a stream is what a plain array is, whatever it is appended to, cut, trimmed, flushed, killed and opened', async (t) => {
+test('a stream is what a plain array is, whatever it is appended to, truncated, trimmed, flushed, killed and opened', async (t) => {
   await fc.assert(
     fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => play(t, steps)),
     { numRuns: shortOrLong(6, 15), endOnFailure: true },

@@ -211,7 +211,7 @@ suite('while a truncation waits for room in an outage', () => {
     return { store, log, other };
   }
 
-  test('offsets that it cannot cut are stored, and wrong ones elsewhere are refused', async (t) => {
+  test('offsets that it cannot truncate are stored, and wrong ones elsewhere are refused', async (t) => {
     const { log, other } = await waiting(t);
     await log.storeOffset('billing', 0);
     assert.equal(await log.queryOffset('billing'), 0);

@@ -89,7 +89,7 @@ test('consumer offsets alone can be flushed after a truncation', async (t) => {
   assert.deepEqual((await store.verify()).problems, []);
 });
 
-test('a reader that stands right at the cut goes on with what was appended behind it', async (t) => {
+test('a reader that stands right at the truncation goes on with what was appended behind it', async (t) => {
   const store = await openStore(t);
   const stream = await inRuns(store, [3, 3]);
   const batches = stream.readBatches();
@@ -101,7 +101,7 @@ test('a reader that stands right at the cut goes on with what was appended behin
   assert.deepEqual(await nextBatch(batches), []);
 });
 
-test('a reader in the middle of a run reads no further than where it was cut meanwhile', async (t) => {
+test('a reader in the middle of a run reads no further than where it was truncated meanwhile', async (t) => {
   const store = await openStore(t, { wal: { ...SMALL_WAL, slotBytes: 1024 * 1024 } });
   const stream = await store.stream('a');
   const value = (index: number): string => `${index}`.padEnd(10_000, '.');
@@ -118,7 +118,7 @@ test('a reader in the middle of a run reads no further than where it was cut mea
   assert.deepEqual([...first, ...rest], [...Array.from({ length: 60 }, (_, index) => value(index)), 'new 60']);
 });
 
-test('a reader that has delivered what was cut gets an error, flushed or not', async (t) => {
+test('a reader that has delivered what was truncated gets an error, flushed or not', async (t) => {
   const store = await openStore(t);
   const stream = await inRuns(store, [3, 3]);
   for (const flush of [false, true]) {
@@ -143,9 +143,9 @@ test('a follower that waits is woken: by an error below what it has, by new reco
   await stream.append('new 4');
   const record = await waiting;
   assert.deepEqual([record?.offset, record?.value?.toString(), record?.epoch], [4, 'new 4', 1]);
-  const cut = assert.rejects(follower.next(), truncatedError);
+  const overtaken = assert.rejects(follower.next(), truncatedError);
   await stream.truncate({ after: 0 });
-  await cut;
+  await overtaken;
 });
 
 test('readers that start after a truncation know nothing of it', async (t) => {
@@ -158,14 +158,14 @@ test('readers that start after a truncation know nothing of it', async (t) => {
   assert.deepEqual(await texts(stream.read({ from: 'last' })), ['new 2']);
 });
 
-test('appends that were called before a truncation keep their offsets or are cut; those after it follow it', async (t) => {
+test('appends that were called before a truncation keep their offsets or are truncated; those after it follow it', async (t) => {
   const store = await openStore(t);
   const stream = await store.stream('a');
   const before = stream.appendMany(numbered(5));
-  const cut = stream.truncate({ after: 2 });
+  const truncation = stream.truncate({ after: 2 });
   const after = stream.append('x');
   assert.equal(await before, 0);
-  await cut;
+  await truncation;
   await after;
   const records = await collect(stream.read());
   assert.deepEqual(
@@ -202,7 +202,7 @@ test('with a full ring, truncations, appends and offsets take their turns', asyn
   assert.deepEqual((await store.verify()).problems, []);
 });
 
-test('a publisher whose last record is cut is forgotten, one whose record stays is not', async (t) => {
+test('a publisher whose last record is truncated is forgotten, one whose record stays is not', async (t) => {
   const folder = new StoreFolder(t);
   let store = await folder.open();
   let stream = await store.stream('a');
@@ -220,7 +220,7 @@ test('a publisher whose last record is cut is forgotten, one whose record stays 
     stream = await store.stream('a');
   }
   assert.deepEqual(await stream.publisher('cut').append(7, 'once more'), { offset: 1, duplicate: false });
-  // Offsets beyond the cut are taken again: the mark that lay there must not come back with them.
+  // Offsets beyond the truncation are taken again: the mark that lay there must not come back with them.
   await stream.publisher('cut in memory').append(1, 'x');
   await store.close();
   store = await folder.open();
@@ -229,7 +229,7 @@ test('a publisher whose last record is cut is forgotten, one whose record stays 
   assert.equal(await stream.publisher('cut in memory').lastPublishingId(), 1);
 });
 
-test('consumers beyond the cut go back to the end of the stream', async (t) => {
+test('consumers beyond the truncation go back to the end of the stream', async (t) => {
   const folder = new StoreFolder(t);
   let store = await folder.open();
   let stream = await inRuns(store, [6]);
@@ -261,7 +261,7 @@ test('trims and retention wait for a truncation in the ring, and never pass it',
   let stream = await inRuns(store, [10, 10, 10]);
   await stream.configure({ retention: { maxBytes: 1 } });
   await stream.truncate({ after: 14 });
-  // Retention would keep the newest run alone, which begins at 20: behind the cut.
+  // Retention would keep the newest run alone, which begins at 20: behind the truncation.
   await store.compact();
   assert.equal((await stream.info()).firstOffset, 0);
   await stream.appendMany(numbered(10, 'new ', 15));
@@ -277,22 +277,22 @@ test('trims and retention wait for a truncation in the ring, and never pass it',
 
 for (const regrown of [false, true]) {
   const what = regrown ? 'other records took its offsets' : 'the stream is shorter now';
-  test(`a reader in another process that has what was cut gets an error: ${what}`, async (t) => {
+  test(`a reader in another process that has what was truncated gets an error: ${what}`, async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
     const stream = await inRuns(store, [5]);
     const follower = await folder.open({ readOnly: true });
     const batches = (await follower.stream('a')).readBatches({ follow: true });
     assert.equal((await nextBatch(batches)).length, 5);
-    const cut = assert.rejects(batches.next(), truncatedError);
+    const overtaken = assert.rejects(batches.next(), truncatedError);
     await stream.truncate({ after: 1 });
     if (regrown) await stream.appendMany(numbered(10, 'new ', 2));
     await store.flush();
-    await cut;
+    await overtaken;
   });
 }
 
-test('a reader in another process that stands right at the cut goes on', async (t) => {
+test('a reader in another process that stands right at the truncation goes on', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open();
   const stream = await inRuns(store, [5]);

@@ -9,8 +9,8 @@ export const ENCODINGS: Readonly<Record<string, (text: string) => Buffer>> = {
   utf16be: (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
 };
 
-/** `bytes` cut at those of `places` that lie within. */
-export function cutAt(bytes: Buffer, places: readonly number[]): Buffer[] {
+/** `bytes` split at those of `places` that lie within. */
+export function splitAt(bytes: Buffer, places: readonly number[]): Buffer[] {
   const ends = [...new Set([...places.map((place) => place % (bytes.length + 1)), bytes.length])];
   return ends.sort((left, right) => left - right).map((end, index) => bytes.subarray(ends[index - 1] ?? 0, end));
 }
@@ -31,6 +31,6 @@ export function fileOf(lines: readonly string[]): fc.Arbitrary<Buffer> {
       const bytes = encode(lines.map((line) => line + end).join(''));
       return members === null
         ? bytes
-        : Buffer.concat(cutAt(bytes, members).map((member) => (isZstd ? zstdCompressSync : gzipSync)(member)));
+        : Buffer.concat(splitAt(bytes, members).map((member) => (isZstd ? zstdCompressSync : gzipSync)(member)));
     });
 }

@@ -44,9 +44,9 @@ export function splitOf(chunks: readonly Buffer[], path?: string, maxBytes = 1e7
 }
 
 /** Inside an object, no sequence is allowed, so the reader takes exactly the arrays that `JSON.parse` takes. */
-export function assertAgreesWithParse(array: Buffer, cut: (bytes: Buffer) => Buffer[]): void {
+export function assertAgreesWithParse(array: Buffer, split: (bytes: Buffer) => Buffer[]): void {
   const bytes = Buffer.concat([Buffer.from('{"list":['), array, Buffer.from(']}')]);
-  const { lines, error } = splitOf(cut(bytes), 'list');
+  const { lines, error } = splitOf(split(bytes), 'list');
   let expected: { list: unknown[] };
   try {
     expected = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes)) as typeof expected;

@@ -1,4 +1,4 @@
-/** Values as a line cutter delivers them: in memory that is used for the next ones at once. */
+/** Values as a line splitter delivers them: in memory that is used for the next ones at once. */
 import { lineMemory, LineMemory } from '../../src/codec/line-memory.ts';
 import { PackedValues } from '../../src/record/packed-values.ts';
 
@@ -20,5 +20,5 @@ export function packed(memory: LineMemory, values: readonly (string | Uint8Array
     end += 1;
   }
   const bytes = input.subarray(shift, end);
-  return new PackedValues(bytes, memory.cut(bytes, false), memory);
+  return new PackedValues(bytes, memory.split(bytes, false), memory);
 }

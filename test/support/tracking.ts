@@ -17,5 +17,5 @@ export const arbitraryEntry: fc.Arbitrary<TrackingEntry> = fc.oneof(
   fc.record({ type: fc.constant(TRACKING_ENTRY.publisher), reference, publishingId: fc.maxSafeNat(), offset }, plain),
   fc.record({ type: fc.constant(TRACKING_ENTRY.offsetRemoved), reference }, plain),
   fc.record({ type: fc.constant(TRACKING_ENTRY.publisherRemoved), reference }, plain),
-  fc.record({ type: fc.constant(TRACKING_ENTRY.cut), offset }, plain),
+  fc.record({ type: fc.constant(TRACKING_ENTRY.truncation), offset }, plain),
 );

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { textMemory } from '../../src/codec/text-memory.ts';
 import { JsonSplitter } from '../../src/text/json-splitter.ts';
-import { cutAt, places } from '../support/input-samples.ts';
+import { splitAt, places } from '../support/input-samples.ts';
 import { assertAgreesWithParse, splitOf } from '../support/json-elements.ts';
 import { shortOrLong } from '../support/length.ts';
 
@@ -18,7 +18,7 @@ const bytewise = (text: string | Buffer, path?: string, maxBytes?: number) =>
   );
 
 test('an array, a wrapped array and a sequence give their values, in any layout and chunks', async () => {
-  const property = fc.property(values, values, indent, places, (list, others, space, cuts) => {
+  const property = fc.property(values, values, indent, places, (list, others, space, splits) => {
     const text = (value: unknown): string => JSON.stringify(value, null, space);
     const objects = list.map((value) => ({ value }));
     for (const [input, expected, path] of [
@@ -29,7 +29,7 @@ test('an array, a wrapped array and a sequence give their values, in any layout 
       [text({ list }) + text({ list: others }), [...list, ...others], 'list'],
     ] as const) {
       const bytes = Buffer.from(input);
-      const { lines, bytes: starts, error } = splitOf(cutAt(bytes, cuts), path);
+      const { lines, bytes: starts, error } = splitOf(splitAt(bytes, splits), path);
       assert.deepEqual([lines, error], [expected.map((value) => JSON.stringify(value)), undefined]);
       assert.deepEqual(
         starts.map((start) => bytes[start - 1]),
@@ -41,14 +41,14 @@ test('an array, a wrapped array and a sequence give their values, in any layout 
 });
 
 test('each value of a sequence is whole, also an array, and with the separators of RFC 7464', async () => {
-  const property = fc.property(values, indent, places, (list, space, cuts) => {
+  const property = fc.property(values, indent, places, (list, space, splits) => {
     const text = (value: unknown): string => `${JSON.stringify(value, null, space)}\n`;
     for (const [separator, expected] of [
       ['', [{}, ...list, [1, 2]]],
       ['\x1e', [[1, 2], ...list]],
     ] as const) {
       const input = Buffer.from(expected.map((value) => separator + text(value)).join(''));
-      const { lines, error } = splitOf(cutAt(input, cuts));
+      const { lines, error } = splitOf(splitAt(input, splits));
       assert.deepEqual([lines, error], [expected.map((value) => JSON.stringify(value)), undefined]);
     }
   });
@@ -78,14 +78,14 @@ test('mutated arrays are taken or refused as by JSON.parse', async () => {
     fc.uint8Array({ maxLength: 1 }),
   );
   const edits = fc.array(fc.tuple(fc.noBias(fc.nat()), fc.nat(2), piece), { minLength: 1, maxLength: 2 });
-  const property = fc.property(values, indent, edits, places, (list, space, all, cuts) => {
+  const property = fc.property(values, indent, edits, places, (list, space, all, splits) => {
     let bytes = Buffer.from(JSON.stringify(list, null, space).slice(1, -1));
     for (const [place, removed, added] of all) {
       const at = place % (bytes.length + 1);
       bytes = Buffer.concat([bytes.subarray(0, at), added, bytes.subarray(at + removed)]);
     }
-    assertAgreesWithParse(bytes, (whole) => cutAt(whole, cuts));
-    splitOf(cutAt(bytes, cuts), undefined, 20);
+    assertAgreesWithParse(bytes, (whole) => splitAt(whole, splits));
+    splitOf(splitAt(bytes, splits), undefined, 20);
   });
   await fc.assert(property, { numRuns: 4 * RUNS.numRuns });
 });

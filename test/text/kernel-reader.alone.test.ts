@@ -6,7 +6,7 @@ import { StagedRecords } from '../../src/append/staged-records.ts';
 import { textMemory } from '../../src/codec/text-memory.ts';
 import { HEADER_NAME_BYTES_MAX, HEADERS_BYTES_MAX, HEADERS_MAX, KEY_BYTES_MAX } from '../../src/limits/limits.ts';
 import { assertSameRecords, outcomeOf, type Reading } from '../support/both-paths.ts';
-import { cutAt, places } from '../support/input-samples.ts';
+import { splitAt, places } from '../support/input-samples.ts';
 import { shortOrLong } from '../support/length.ts';
 import { USUAL_TEXTS } from '../support/text-samples.ts';
 
@@ -34,7 +34,8 @@ for (const [name, [text, reading]] of SAMPLES) {
     await assertSameRecords([Buffer.from(text)], reading);
     const short = firstLines(text, reading.csv ? 7 : 4);
     const whole = await assertSameRecords([short], reading);
-    for (let at = 1; at < short.length; at += 1) assert.deepEqual(await outcomeOf(cutAt(short, [at]), reading), whole);
+    for (let at = 1; at < short.length; at += 1)
+      assert.deepEqual(await outcomeOf(splitAt(short, [at]), reading), whole);
   });
 }
 
@@ -46,16 +47,22 @@ test('mutated lines give the same records, rejects, warnings, errors and places 
     fromLine: fc.constantFrom(1, 1, 1, 4),
     raw: fc.boolean(),
   });
-  const property = fc.property(fc.constantFrom(...SAMPLES), edits, places, manner, async (sample, all, cuts, given) => {
-    const [, [text, reading]] = sample;
-    let bytes = firstLines(text, 16);
-    for (const [place, removed, added] of all) {
-      const at = place % bytes.length;
-      bytes = Buffer.concat([bytes.subarray(0, at), added, bytes.subarray(at + removed)]);
-    }
-    const { raw, ...rest } = given;
-    await assertSameRecords(cutAt(bytes, cuts), { ...reading, ...rest, ...(raw && !reading.csv && { raw }) });
-  });
+  const property = fc.property(
+    fc.constantFrom(...SAMPLES),
+    edits,
+    places,
+    manner,
+    async (sample, all, splits, given) => {
+      const [, [text, reading]] = sample;
+      let bytes = firstLines(text, 16);
+      for (const [place, removed, added] of all) {
+        const at = place % bytes.length;
+        bytes = Buffer.concat([bytes.subarray(0, at), added, bytes.subarray(at + removed)]);
+      }
+      const { raw, ...rest } = given;
+      await assertSameRecords(splitAt(bytes, splits), { ...reading, ...rest, ...(raw && !reading.csv && { raw }) });
+    },
+  );
   await fc.assert(property, RUNS);
 });
 
@@ -160,9 +167,9 @@ test('generated rows are read alike', async () => {
     { quote: 'none' },
     { columns: ['x', 'y', 'z'] },
   );
-  const property = fc.property(header, fc.array(row), options, places, async (names, rows, given, cuts) => {
+  const property = fc.property(header, fc.array(row), options, places, async (names, rows, given, splits) => {
     const text = Buffer.from(`${names}\n${rows.map(([cells, end]) => cells.join() + end).join('')}`);
-    await assertSameRecords(cutAt(text, cuts), {
+    await assertSameRecords(splitAt(text, splits), {
       csv: true,
       separator: ',',
       headerLine: 1,

@@ -70,7 +70,7 @@ function framesOf(ring: SharedArrayBuffer, slots: readonly SealedSlot[]): [numbe
   return [...groupFrames(view, geometry, slots)].map(({ streamId, positions }) => [streamId, positions.map(hash)]);
 }
 
-/** What a segment holds, however it is cut into chunks. */
+/** What a segment holds, however it is split into chunks. */
 async function segmentOf(ring: SharedArrayBuffer, slots: readonly SealedSlot[]): Promise<unknown[]> {
   return [...(await flushedChunks({ ring, geometry, slots }))].map(([streamId, chunks]) => ({
     streamId,

@@ -1,7 +1,7 @@
 /** The streams that retention may shorten, so that timers send no query for a stream of which nothing is to go. */
 import { EARLY_BEFORE } from '../../base/early-time.ts';
 import type { OversizedStream } from '../../coordinator/coordinator.ts';
-import { CUT_ABOVE, ESTIMATE_MAX } from '../../coordinator/oversized.ts';
+import { TRIM_ABOVE, ESTIMATE_MAX } from '../../coordinator/oversized.ts';
 import { BLOCK, blockOf } from './change-notes.ts';
 import type { Database } from './database.ts';
 import { FAR } from './loader.ts';
@@ -90,10 +90,10 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
       WHERE run.stream_id = stream.stream_id AND end_offset > stream.first_offset AND run.records > 0
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest JOIN ${objects} AS object ON object.number = object_number
-    WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${CUT_ABOVE} * ${MAX_BYTES}
+    WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${TRIM_ABOVE} * ${MAX_BYTES}
       AND (generation > 0 OR ${IS_TABLE}) AND ${within('stream_id')}
       AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
-        > ${CUT_ABOVE} * ${MAX_BYTES}
+        > ${TRIM_ABOVE} * ${MAX_BYTES}
     ORDER BY stream_id`;
   return database.poll(async (poll) => {
     if (!(await usesRetention(poll, 'maxBytes'))) return [];

@@ -80,7 +80,7 @@ const S3_KEY_BYTES_MAX = 1024;
 
 assert(PART_BYTES_DEFAULT * PARTS_MAX >= OBJECT_BYTES_MAX, 'the largest object fits the default parts');
 
-/** How an object is cut into parts. */
+/** How an object is split into parts. */
 export interface PartPlan {
   readonly partBytes: number;
   /** On their way at once; 0: the next part waits in no memory of its own until the last one has arrived. */

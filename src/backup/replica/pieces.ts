@@ -1,4 +1,4 @@
-/** How a file or a slot generation that only grows is cut into pieces. */
+/** How a file or a slot generation that only grows is split into pieces. */
 import { checksumOf, type Piece } from '../target/point-format.ts';
 import type { Random } from '../../base/random.ts';
 import { MIB } from '../../limits/limits.ts';

@@ -20,7 +20,7 @@ import type { Collector } from '../../deletion/garbage/collector.ts';
 import type { OwnerGuard } from '../../store/ownership/owner-guard.ts';
 import type { StoreWriter } from '../../store/writer/store-writer.ts';
 import { recordsOf } from './record-count.ts';
-import { cutLane, durableBlocks, type SlotGeneration } from './unflushed.ts';
+import { splitLane, durableBlocks, type SlotGeneration } from './unflushed.ts';
 
 export interface ReplicaSource {
   readonly environment: StoreEnvironment;
@@ -114,10 +114,10 @@ function* instantOf(source: ReplicaSource, state: State, sent: readonly SlotGene
   } while (standing.revision !== revisionOf(source));
   const [createdAt, manifest] = [Math.floor(environment.clock.now()), ledger.extent];
   const contents = new Map<Piece, Uint8Array>();
-  const cutting = { state, sent, contents, random: environment.random };
+  const splitting = { state, sent, contents, random: environment.random };
   const slotGenerations: SlotGeneration[] = [];
   for (const [index, lane] of lanes.entries())
-    slotGenerations.push(...(yield* cutLane(lane, ends[index] as number, cutting)));
+    slotGenerations.push(...(yield* splitLane(lane, ends[index] as number, splitting)));
   const segments = yield* segmentsOf(state);
   const pieces = slotGenerations.flatMap((slotGeneration) => slotGeneration.pieces);
   const records = yield* recordsOf(state, pieces);

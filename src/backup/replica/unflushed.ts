@@ -30,7 +30,7 @@ export interface SlotGeneration extends PointSlotGeneration {
   readonly pieces: readonly FramePiece[];
 }
 
-export interface Cutting {
+export interface Splitting {
   /** It must not change meanwhile: a commit would free a slot for other records. */
   readonly state: State;
   readonly random: Random;
@@ -48,14 +48,14 @@ export function durableBlocks({ ring, lane, start }: OpenLane, state: State): nu
 }
 
 /** The unflushed slot generations of a lane, up to `nextBlock`. */
-export function* cutLane(open: OpenLane, nextBlock: number, cutting: Cutting): Sliced<SlotGeneration[]> {
+export function* splitLane(open: OpenLane, nextBlock: number, splitting: Splitting): Sliced<SlotGeneration[]> {
   const { lane, ring, geometry } = open;
   const { slotBytes } = geometry;
   const slotGenerations: SlotGeneration[] = [];
-  for (const [slotSequence, end] of yield* slotGenerationEnds(open, nextBlock, cutting.state)) {
-    const sent = cutting.sent.find((each) => each.lane === lane && each.slotSequence === slotSequence)?.pieces ?? [];
+  for (const [slotSequence, end] of yield* slotGenerationEnds(open, nextBlock, splitting.state)) {
+    const sent = splitting.sent.find((each) => each.lane === lane && each.slotSequence === slotSequence)?.pieces ?? [];
     const slot = new DataView(ring, slotBase(geometry, slotSequence), end);
-    const pieces = sent.at(-1)?.end === end ? sent : yield* extend(sent, slot, cutting);
+    const pieces = sent.at(-1)?.end === end ? sent : yield* extend(sent, slot, splitting);
     slotGenerations.push({ lane, slotBytes, slotSequence, pieces });
   }
   return slotGenerations;
@@ -86,7 +86,7 @@ function* slotGenerationEnds(open: OpenLane, nextBlock: number, state: State): S
 }
 
 /** `slot` ends with the last block to take. */
-function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting): Sliced<FramePiece[]> {
+function* extend(sent: readonly FramePiece[], slot: DataView, splitting: Splitting): Sliced<FramePiece[]> {
   const pieces = beforeNext(sent);
   let end = pieces.at(-1)?.end ?? FIRST_BLOCK_POSITION;
   while (end < slot.byteLength) {
@@ -100,8 +100,8 @@ function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting):
     }
     const content = Buffer.concat(chunks.map(({ encoded }) => encoded));
     for (const { encoded } of chunks) if (encoded.length > Buffer.poolSize) releaseMemory(encoded);
-    const piece = { ...newPiece(content, cutting.random), end, logged };
-    cutting.contents.set(piece, content);
+    const piece = { ...newPiece(content, splitting.random), end, logged };
+    splitting.contents.set(piece, content);
     pieces.push(piece);
     yield content.length / 1024;
   }
@@ -121,8 +121,8 @@ function chunkAt(slot: DataView, position: number, logged: LoggedStreams): Chunk
     for (let at = from; at < from + length; at += slot.getUint32(at + FRAME_FIELD.frameBytes, true)) {
       const { kind, streamId, firstOffset, offsetSpan, recordCount, epoch } = readFrameHeader(slot, at);
       if (kind === FRAME_KIND.tracking) continue;
-      const cut = kind === FRAME_KIND.truncation ? firstOffset : Infinity;
-      addLogged(logged, streamId, { records: recordCount, end: firstOffset + offsetSpan, epoch, cut });
+      const truncatedAt = kind === FRAME_KIND.truncation ? firstOffset : Infinity;
+      addLogged(logged, streamId, { records: recordCount, end: firstOffset + offsetSpan, epoch, truncatedAt });
     }
     payloads.push(new Uint8Array(slot.buffer, slot.byteOffset + from, length));
     bytes += length;

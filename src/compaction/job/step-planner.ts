@@ -1,4 +1,4 @@
-/** Cuts a job into steps, each on a range of streams. Pure. */
+/** Splits a job into steps, each on a range of streams. Pure. */
 import type { Sliced } from '../../base/slices.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
@@ -16,7 +16,7 @@ export interface StepLimits extends JobLimits {
 /** However short space is, a merge joins so many runs of a stream. */
 const DEPTH_MIN = 4;
 
-/** What the cutting needs to know of an input's live runs, outside the heap. */
+/** What the splitting needs to know of an input's live runs, outside the heap. */
 export class InputRuns implements StreamList {
   readonly key: string;
   length = 0;
@@ -90,7 +90,7 @@ export function fitsOneStep(inputs: readonly ObjectFacts[], limits: StepLimits):
 }
 
 /** Together, the steps take every run of the inputs once. */
-export function* cutSteps(plan: JobPlan, inputs: readonly InputRuns[], limits: StepLimits): Sliced<JobPlan[]> {
+export function* splitIntoSteps(plan: JobPlan, inputs: readonly InputRuns[], limits: StepLimits): Sliced<JobPlan[]> {
   const isKeyed = plan.kind === 'keyCompaction';
   // Keys are compared within a step, and their planner has already limited what a stream brings to it.
   const ofOneStream = isKeyed ? { ...limits, stepRuns: Infinity, maxBytes: Infinity } : limits;

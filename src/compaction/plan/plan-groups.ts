@@ -1,4 +1,4 @@
-/** What the planners share: their context, and the cutting of candidates into jobs. */
+/** What the planners share: their context, and the splitting of candidates into jobs. */
 import type { Sliced } from '../../base/slices.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
 import type { JobLimits } from '../common/job-limits.ts';
@@ -92,7 +92,7 @@ export interface GroupLimits {
   readonly enoughBytes?: number;
 }
 
-/** Cuts `objects`, in order, into groups that one job can take. An object above the limits stands alone. */
+/** Splits `objects`, in order, into groups that one job can take. An object above the limits stands alone. */
 export function groupsOf(objects: readonly ObjectFacts[], limits: GroupLimits): ObjectFacts[][] {
   const groups: ObjectFacts[][] = [];
   let group: ObjectFacts[] = [];

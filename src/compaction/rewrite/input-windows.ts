@@ -79,7 +79,7 @@ function planInput({ bytes, live }: WindowedInput, windowBytes: number, firstByt
   if (bytes <= windowBytes && dense) {
     return { windows: [{ position: 0, length: bytes }], windowBytes, whole: true };
   }
-  return { windows: cutWindows(live, windowBytes, firstBytes), windowBytes, whole: false };
+  return { windows: splitIntoWindows(live, windowBytes, firstBytes), windowBytes, whole: false };
 }
 
 function sharesOf(sizes: readonly number[], budget: number): number[] {
@@ -98,7 +98,7 @@ function sharesOf(sizes: readonly number[], budget: number): number[] {
  * Inputs go through the streams side by side, and windows of one size would all end at the same moment: so the first
  * ones differ in size.
  */
-function cutWindows(live: readonly ByteRange[], windowBytes: number, firstBytes: number): ByteRange[] {
+function splitIntoWindows(live: readonly ByteRange[], windowBytes: number, firstBytes: number): ByteRange[] {
   const windows: ByteRange[] = [];
   for (const { position, length } of live) {
     if (length > windowBytes) continue;

@@ -106,7 +106,7 @@ export class LogReplay {
     if (later !== undefined) {
       throw corrupt(window.path, position, `block ${sequence} is invalid, but a valid block follows at ${later}`);
     }
-    this.#refuseCut();
+    this.#refuseShortLog();
     this.#tornBytes = Math.max(0, window.size - position);
   }
 
@@ -119,7 +119,7 @@ export class LogReplay {
     throw corrupt(this.#handle.path, this.#lastBlock, problem);
   }
 
-  #refuseCut(): void {
+  #refuseShortLog(): void {
     const { sequence, position } = this.#end;
     if (this.#reached === undefined || this.#reached.sequence <= sequence) return;
     const problem = `the log ends here, but ended at ${this.#reached.position} when the store was closed`;

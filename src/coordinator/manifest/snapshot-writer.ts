@@ -47,8 +47,8 @@ async function giveWay(fileSystem: FileSystem, handle: FileHandle, position: num
     }
     const size = failure === undefined ? position : 0;
     // The other thread may lack a descriptor, which must not fail the commit.
-    const isCut = await fileSystem.delegate?.({ type: 'truncate', path: handle.path, size })?.catch(() => false);
-    if (isCut !== true) handle.truncateSync(size);
+    const isShrunk = await fileSystem.delegate?.({ type: 'truncate', path: handle.path, size })?.catch(() => false);
+    if (isShrunk !== true) handle.truncateSync(size);
   });
   if (failure !== undefined) throw failure.error;
 }

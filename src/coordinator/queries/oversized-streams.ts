@@ -1,8 +1,8 @@
-/** Finds the streams whose oldest run retention by size has to cut, without visiting the others. */
+/** Finds the streams whose oldest run retention by size has to trim, without visiting the others. */
 import { required } from '../../base/assert.ts';
 import { mapped, type Sliced } from '../../base/slices.ts';
 import type { OversizedStream } from '../coordinator.ts';
-import { CUT_ABOVE, isOversized } from '../oversized.ts';
+import { TRIM_ABOVE, isOversized } from '../oversized.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { RUN } from '../state/run-table.ts';
 import type { State } from '../state/state.ts';
@@ -24,7 +24,7 @@ function keyOf(state: State, stream: StreamRow): number {
 function oversized(state: State, stream: StreamRow): OversizedStream | undefined {
   const { streamId, userBytes, firstOffset } = stream;
   const { maxBytes = Infinity } = stream.config.retention;
-  if (userBytes <= CUT_ABOVE * maxBytes) return undefined;
+  if (userBytes <= TRIM_ABOVE * maxBytes) return undefined;
   for (let index = stream.heldRuns; index < stream.runs.length; index += 1) {
     const row = stream.runs.at(index);
     if (state.runs.get(row, RUN.records) === 0) continue;

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
 import { isCompacted } from '../../compaction/common/generation.ts';
 import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
-import { CUT_ABOVE } from '../../coordinator/oversized.ts';
+import { TRIM_ABOVE } from '../../coordinator/oversized.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { BatchMemory } from '../../record/record-index.ts';
@@ -30,7 +30,7 @@ interface Look {
   warnsAt: number;
 }
 
-export class TableCuts {
+export class CompactedSizeTrims {
   readonly #source: RecordSource;
   readonly #clock: Clock;
   readonly #overfull: Set<number>;
@@ -59,7 +59,7 @@ export class TableCuts {
       // A trim takes only the oldest records, and changes nothing about the others.
       last.firstOffset = firstOffset;
       last.userBytes = Math.min(last.userBytes, userBytes);
-      last.restsUpTo = Math.min(last.restsUpTo, userBytes + (CUT_ABOVE - 1) * Math.max(maxBytes, userBytes));
+      last.restsUpTo = Math.min(last.restsUpTo, userBytes + (TRIM_ABOVE - 1) * Math.max(maxBytes, userBytes));
     }
     if (maxBytes !== last.maxBytes || userBytes < last.userBytes) {
       this.forget(streamId);
@@ -81,22 +81,22 @@ export class TableCuts {
     const last = this.#waiting.has(streamId) ? this.#looks.get(streamId) : undefined;
     const waited = last?.warnsAt ?? this.#clock.monotonic() + PATIENCE;
     this.forget(streamId);
-    if (userBytes <= CUT_ABOVE * maxBytes) return undefined;
+    if (userBytes <= TRIM_ABOVE * maxBytes) return undefined;
     const live = new LiveBytes();
     const remember = (start: number): void => {
-      const restsUpTo = userBytes + (CUT_ABOVE - 1) * Math.max(maxBytes, live.readBytes);
+      const restsUpTo = userBytes + (TRIM_ABOVE - 1) * Math.max(maxBytes, live.readBytes);
       const warnsAt = live.needsCompaction ? waited : Infinity;
       this.#looks.set(streamId, { name, maxBytes, firstOffset: start, userBytes, restsUpTo, warnsAt });
     };
-    const cut = await this.#cut(streamId, maxBytes, live).catch((error: unknown) => {
+    const trim = await this.#findTrim(streamId, maxBytes, live).catch((error: unknown) => {
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) remember(firstOffset);
       throw error;
     });
-    remember(cut?.offset ?? firstOffset);
+    remember(trim?.offset ?? firstOffset);
     if (live.needsCompaction) this.#waiting.add(streamId);
     // Under `minLag`, each run that ripens would have the table copied.
     if (live.needsCompaction && config.keyCompaction?.minLag === undefined) this.#overfull.add(streamId);
-    return cut;
+    return trim;
   }
 
   forget(streamId: number): void {
@@ -105,7 +105,7 @@ export class TableCuts {
     this.#overfull.delete(streamId);
   }
 
-  async #cut(streamId: number, maxBytes: number, live: LiveBytes): Promise<RetainedFrom | undefined> {
+  async #findTrim(streamId: number, maxBytes: number, live: LiveBytes): Promise<RetainedFrom | undefined> {
     const { coordinator } = this.#source;
     const runs: { run: FoundRun; from: number; epoch: number }[] = [];
     for await (const found of runsOf(coordinator, streamId)) {

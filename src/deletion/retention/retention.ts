@@ -20,8 +20,8 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import type { ClockTrust } from './clock-trust.ts';
 import { expiredPrefixes, type RecordSource, type RetainedFrom, type StoredPrefix, type Trim } from './retained.ts';
-import { SizeCuts } from './size-trims.ts';
-import { TableCuts } from './compacted-size-trims.ts';
+import { SizeTrims } from './size-trims.ts';
+import { CompactedSizeTrims } from './compacted-size-trims.ts';
 import { trimWholeRuns } from './whole-runs.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
@@ -50,8 +50,8 @@ export interface RetentionParts extends RecordSource {
 export class Retention {
   readonly task: Task;
   readonly #parts: RetentionParts;
-  readonly #sizeCuts: SizeCuts;
-  readonly #tableCuts: TableCuts;
+  readonly #sizeTrims: SizeTrims;
+  readonly #compactedSizeTrims: CompactedSizeTrims;
   /** Each look at a table holds keys in memory. */
   readonly #tableTurns = new Turns();
   readonly #clock: Clock;
@@ -65,13 +65,13 @@ export class Retention {
   /** The `trimRuns` that has not started yet: further requests join it. */
   #requested: Promise<void> | undefined;
 
-  /** `overfull` is as in `TableCuts`. */
+  /** `overfull` is as in `CompactedSizeTrims`. */
   constructor(parts: RetentionParts, overfull: Set<number> = new Set()) {
     this.#parts = parts;
     this.#clock = parts.background.clock;
     this.#configChanges = watchConfigs(parts.coordinator);
-    this.#sizeCuts = new SizeCuts(parts);
-    this.#tableCuts = new TableCuts(parts, this.#clock, overfull);
+    this.#sizeTrims = new SizeTrims(parts);
+    this.#compactedSizeTrims = new CompactedSizeTrims(parts, this.#clock, overfull);
     this.task = parts.background.task('expiry');
   }
 
@@ -125,28 +125,28 @@ export class Retention {
   }
 
   async #bySize(onlyTables: ReadonlySet<number> | undefined): Promise<void> {
-    const due = new Map((await this.#sizeCuts.due()).map((stream) => [stream.streamId, stream]));
+    const due = new Map((await this.#sizeTrims.due()).map((stream) => [stream.streamId, stream]));
     const streamIds = new Set(due.keys());
-    this.#tableCuts.keepOnly(streamIds);
+    this.#compactedSizeTrims.keepOnly(streamIds);
     const changed = this.#reconfigured;
     await inSlices(
       visit(due, 0.5, ([streamId, size]) => {
-        if (changed !== 'all' && !changed.has(streamId) && this.#tableCuts.rests(streamId, size))
+        if (changed !== 'all' && !changed.has(streamId) && this.#compactedSizeTrims.rests(streamId, size))
           streamIds.delete(streamId);
       }),
     );
     await this.#inGroups([...streamIds], async (streams) => {
       const others = streams.filter(({ config }) => config.cleanup !== 'compact');
-      for (const { streamId } of others) this.#tableCuts.forget(streamId);
+      for (const { streamId } of others) this.#compactedSizeTrims.forget(streamId);
       await this.#trim(others, ({ streamId, config }, trimTo) =>
-        this.#sizeCuts.find(required(due.get(streamId), 'it is due'), config).then(trimTo),
+        this.#sizeTrims.find(required(due.get(streamId), 'it is due'), config).then(trimTo),
       );
       const tables = streams.filter(
         ({ streamId, config }) =>
           config.cleanup === 'compact' && 'maxBytes' in config.retention && onlyTables?.has(streamId) !== false,
       );
       await this.#trim(tables, (table, trimTo) =>
-        this.#tableTurns.take(() => this.#tableCuts.find(table)).then(trimTo),
+        this.#tableTurns.take(() => this.#compactedSizeTrims.find(table)).then(trimTo),
       );
     });
   }
@@ -186,7 +186,7 @@ export class Retention {
     return configured.flatMap(({ streamId, config }) => (config.retention.maxAge === undefined ? [] : [streamId]));
   }
 
-  /** A rest also ends with the run that was cut, and with a new config, which may have a shorter period. */
+  /** A rest also ends with the run that was trimmed, and with a new config, which may have a shorter period. */
   async #endRests(expiring: readonly number[], monotonic: number): Promise<void> {
     const { changed } = await this.#configChanges();
     this.#reconfigured = changed;

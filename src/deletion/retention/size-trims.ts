@@ -1,26 +1,26 @@
 /**
- * Finds where `retention.maxBytes` cuts a merged run. Removing whole runs is not enough, for merges join a
+ * Finds where `retention.maxBytes` trims a merged run. Removing whole runs is not enough, for merges join a
  * slow stream's oldest records to its newest.
  */
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
 import { textBytes } from '../../base/write-text.ts';
 import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
-import { CUT_ABOVE } from '../../coordinator/oversized.ts';
+import { TRIM_ABOVE } from '../../coordinator/oversized.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import { BatchMemory } from '../../record/record-index.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
 
 /** What reading a run has shown. It holds while the stream starts at `offset` of that object. */
-interface Cut extends RetainedFrom {
+interface Trim extends RetainedFrom {
   /** What the coordinator counts beyond the records behind the first readable one. */
   readonly sparedBytes: number;
 }
 
-export class SizeCuts {
+export class SizeTrims {
   readonly #source: RecordSource;
   /** By stream id. The coordinator may name a stream until its run is rewritten, but it is not read again for that. */
-  #cuts = new Map<number, Cut>();
+  #trims = new Map<number, Trim>();
   readonly #slicer = new Slicer();
 
   constructor(source: RecordSource) {
@@ -29,15 +29,16 @@ export class SizeCuts {
 
   /** The streams to call `find` for. */
   async due(): Promise<OversizedStream[]> {
-    const [due, cuts] = [new Array<OversizedStream>(), new Map<number, Cut>()];
+    const [due, trims] = [new Array<OversizedStream>(), new Map<number, Trim>()];
     const judge = (stream: OversizedStream): void => {
-      const cut = this.#cuts.get(stream.streamId);
-      const holds = cut?.objectKey === stream.objectKey && cut.offset === stream.firstOffset;
-      if (holds && stream.userBytes - cut.sparedBytes <= CUT_ABOVE * stream.maxBytes) cuts.set(stream.streamId, cut);
+      const trim = this.#trims.get(stream.streamId);
+      const holds = trim?.objectKey === stream.objectKey && trim.offset === stream.firstOffset;
+      if (holds && stream.userBytes - trim.sparedBytes <= TRIM_ABOVE * stream.maxBytes)
+        trims.set(stream.streamId, trim);
       else due.push(stream);
     };
     await inSlices(visit(await this.#source.coordinator.oversizedStreams(), 0.5, judge));
-    this.#cuts = cuts;
+    this.#trims = trims;
     return due;
   }
 
@@ -59,9 +60,9 @@ export class SizeCuts {
     }
     if (oldest?.run.objectKey !== objectKey) return undefined;
     const { offset = firstOffset, behindBytes } = await this.#suffix(oldest.run, oldest.from, maxBytes - laterBytes);
-    const cut = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
-    this.#cuts.set(streamId, cut);
-    return offset > firstOffset ? cut : undefined;
+    const trim = { offset, epoch: oldest.epoch, objectKey, sparedBytes: countedBytes - laterBytes - behindBytes };
+    this.#trims.set(streamId, trim);
+    return offset > firstOffset ? trim : undefined;
   }
 
   /** Reads backwards until it has `bytes` and a record. Returns the record's offset, and the bytes behind it. */

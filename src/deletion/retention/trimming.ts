@@ -47,19 +47,21 @@ export class Trimming implements RetentionTurns {
       if (ready !== undefined) await ready;
       await this.#turns.together(async () => {
         const before = await coordinator.findRuns(streamId, 0, ONE_RUN);
-        const isCut = hasTruncations(streamId);
+        const hasTruncation = hasTruncations(streamId);
         const { firstOffset } = await move();
-        if (isCut || firstOffset > before.nextOffset) this.#unflushed.add(streamId);
+        if (hasTruncation || firstOffset > before.nextOffset) this.#unflushed.add(streamId);
         await trimmed(streamId, firstOffset, firstOffset > before.firstOffset);
       });
     });
   }
 
-  /** Runs `cut` while the stream's log start stays. It may wait for room in the ring, and holds up no other stream. */
-  truncate(streamId: number, cut: () => Promise<void>): Promise<void> {
+  /**
+   * Runs `append` while the stream's log start stays. It may wait for room in the ring, and holds up no other stream.
+   */
+  truncate(streamId: number, append: () => Promise<void>): Promise<void> {
     return this.#turns.inLine(streamId, async () => {
       await this.#turns.together(async () => this.#truncating.add(streamId));
-      await cut().finally(() => this.#truncating.delete(streamId));
+      await append().finally(() => this.#truncating.delete(streamId));
     });
   }
 

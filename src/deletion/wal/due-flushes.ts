@@ -8,7 +8,7 @@ import { finishesWithin } from '../../base/bounded-wait.ts';
 import type { FlushReason } from '../../base/channels.ts';
 import type { CompactionSettings } from '../../compaction/common/settings.ts';
 import type { LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
-import { CUT_ABOVE } from '../../coordinator/oversized.ts';
+import { TRIM_ABOVE } from '../../coordinator/oversized.ts';
 import type { ConfiguredStream } from '../../coordinator/queries/due-queries.ts';
 import type { Memtable } from '../../memtable/memtable.ts';
 import { FRAME_FIELD } from '../../record/frame-format.ts';
@@ -86,7 +86,7 @@ export class DueFlushes {
     if (maxBytes === undefined) return false;
     const bytes = unflushedBytes(lane, stream);
     // The run of a flush goes only as a whole, so the stream will exceed its limit by that much.
-    return stream.userBytes + bytes > maxBytes || bytes > (CUT_ABOVE - 1) * maxBytes;
+    return stream.userBytes + bytes > maxBytes || bytes > (TRIM_ABOVE - 1) * maxBytes;
   }
 }
 

@@ -66,7 +66,7 @@ function note(strand: Strand, answer: RunsAnswer): void {
   if (answer === 'gone') strand.logStart = Infinity;
   if (typeof answer !== 'object') return;
   if (strand.storedEpoch < 0) strand.storedEpoch = answer.epoch;
-  strand.isCut ||= answer.epoch !== strand.storedEpoch;
+  strand.isTruncated ||= answer.epoch !== strand.storedEpoch;
   strand.logStart = Math.max(strand.logStart, answer.firstOffset);
   strand.storedEnd = answer.nextOffset;
   strand.hasGaps ||= answer.runs.some((run) => run.records < run.nextOffset - run.firstOffset);

@@ -23,7 +23,7 @@ export class Strand {
   /** The offsets of its stream's expiry markers, if the reader is to be told of them. */
   expired: readonly number[] = NONE;
   /** Another process has truncated the stream since the first. */
-  isCut: boolean = false;
+  isTruncated: boolean = false;
   /** `logStart` is no older than this moment of `Removals.trims`, and this look at other processes. */
   trimsSeen: number = 0;
   looksSeen: number = 0;

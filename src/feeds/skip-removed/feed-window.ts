@@ -30,7 +30,7 @@ export class FeedWindow {
   readonly #context: StreamContext;
   /** Where the feed ended before the window was planned. */
   readonly #feedEnd: number;
-  readonly #cutsSeen: number;
+  readonly #truncationsSeen: number;
   readonly #compactedSeen: number;
   #batch: number[] = [];
   /** By strand. */
@@ -45,7 +45,7 @@ export class FeedWindow {
     this.#context = context;
     this.plan = plan;
     this.held = held;
-    this.#cutsSeen = context.removals.cuts.now();
+    this.#truncationsSeen = context.removals.truncations.now();
     this.#compactedSeen = context.compactedRecords();
   }
 
@@ -57,7 +57,8 @@ export class FeedWindow {
     await this.#context.tail.whenTruncated?.(strands);
     await findNames(this.#context, strands, names);
     this.#names = this.plan.strands.map(({ streamId }) => names.get(streamId) ?? '');
-    if (strands.every((strand) => !strand.isCut && strand.logStart <= strand.nextOffset(0))) this.#intactAt = changes;
+    if (strands.every((strand) => !strand.isTruncated && strand.logStart <= strand.nextOffset(0)))
+      this.#intactAt = changes;
   }
 
   /** The batch ends in front of a record that has come into doubt. Its first was checked during the reader's call. */
@@ -153,7 +154,7 @@ export class FeedWindow {
   /** Grows whenever a record of any stream may have gone. */
   #changes(): number {
     const { removals } = this.#context;
-    return removals.count + removals.cuts.now() + this.#context.compactedRecords();
+    return removals.count + removals.truncations.now() + this.#context.compactedRecords();
   }
 
   #strandAt(slot: number): Strand {
@@ -165,8 +166,8 @@ export class FeedWindow {
   }
 
   /** Only the records themselves tell what a truncation or a key compaction has left. */
-  #needsLoading(slot: number, { streamId, isCut }: Strand): boolean {
-    if (isCut || this.#context.removals.cuts.isMarkedSince(streamId, this.#cutsSeen)) return true;
+  #needsLoading(slot: number, { streamId, isTruncated }: Strand): boolean {
+    if (isTruncated || this.#context.removals.truncations.isMarkedSince(streamId, this.#truncationsSeen)) return true;
     return this.#context.compactedRecords() !== this.#compactedSeen && this.held.hasKeyField(slot);
   }
 }

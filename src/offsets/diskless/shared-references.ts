@@ -301,7 +301,7 @@ export class SharedReferences implements StreamReferences {
     if (refusal !== undefined) throw refusal;
   }
 
-  cut(): void {
+  truncate(): void {
     // Streams without a WAL are never truncated.
   }
 

@@ -60,8 +60,8 @@ export class BatchedOffsets {
     }
   }
 
-  /** The stream was cut to end at `nextOffset`: no query may answer with an offset behind that. */
-  cut(nextOffset: number): void {
+  /** The stream was truncated to end at `nextOffset`: no query may answer with an offset behind that. */
+  truncate(nextOffset: number): void {
     const within = (offset: number | undefined): number | undefined =>
       offset === undefined || nextOffset === 0 ? undefined : Math.min(offset, nextOffset - 1);
     for (const shown of this.#shown.values()) {

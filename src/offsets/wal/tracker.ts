@@ -192,11 +192,14 @@ export class StreamTracker implements StreamReferences {
     return written;
   }
 
-  /** The stream was cut to end at `nextOffset`: consumers go back to its end, or go where that is no longer there. */
-  cut(nextOffset: number, firstOffset: number): void {
-    this.state.cut(nextOffset);
-    this.#batched?.cut(nextOffset);
-    // The runs behind the cut go, with the tracking in them: the segment that commits the cut has to hold all of it.
+  /**
+   * The stream was truncated to end at `nextOffset`: consumers go back to its end, or go where that is no longer there.
+   */
+  truncate(nextOffset: number, firstOffset: number): void {
+    this.state.truncate(nextOffset);
+    this.#batched?.truncate(nextOffset);
+    // The runs behind the truncation go, with the tracking in them: the segment that commits the truncation has to hold
+    // all of it.
     this.#unsnapshotted.wantSnapshot();
     for (const [reference, offset] of this.#pending) {
       if (offset === undefined || offset < nextOffset) continue;

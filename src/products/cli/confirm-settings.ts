@@ -57,7 +57,7 @@ export async function confirmSettings(
   const losses = info.records === 0 ? [] : await lossesOf(settings, info, read, storeTombstones);
   if (losses.length === 0) return;
   const removals = losses.map((loss) => `${loss.setting} would remove ${loss.precision}${count(loss.records)}`);
-  // Retention by size removes whole runs, and cuts only those that compaction has written.
+  // Retention by size removes whole runs, and trims only those that compaction has written.
   const when = losses.some(({ precision }) => precision === 'about ') ? ', now or later' : '';
   const problem = `${removals.join(' and ')} of the ${counted(info.records, 'record')} in ${info.name}${when}`;
   const message = `${problem}: nothing was changed; add --yes to remove them for good`;

@@ -22,8 +22,8 @@ export function decodeSpans(text: string): Span[] {
 
 /** Their parts in [from, to). */
 export function within(spans: readonly Span[], from: number, to: number): Span[] {
-  const cut = spans.map(([start, end]): Span => [Math.max(start, from), Math.min(end, to)]);
-  return cut.filter(([start, end]) => start < end);
+  const clipped = spans.map(([start, end]): Span => [Math.max(start, from), Math.min(end, to)]);
+  return clipped.filter(([start, end]) => start < end);
 }
 
 /** What they leave of [from, to). */

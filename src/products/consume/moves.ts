@@ -52,21 +52,21 @@ export async function followOffset(start: Start): Promise<Span[]> {
   return [];
 }
 
-/** A move has replaced the offset that would tell where a truncation has cut, so the records' epochs must. */
+/** A move has replaced the offset that would tell where a truncation ended the stream, so the records' epochs must. */
 async function dropTruncated({ consumer, journal: { summary }, backlog }: Start): Promise<void> {
   const { epoch = Infinity } = summary;
   if (consumer.epoch <= epoch || summary.waiting === 0) return;
   const { firstOffset, durableOffset } = await rangeOf(consumer.source.stream);
-  let [cut, end] = [firstOffset, durableOffset];
-  while (cut < end) {
-    const middle = Math.floor((cut + end) / 2);
+  let [truncatedAt, end] = [firstOffset, durableOffset];
+  while (truncatedAt < end) {
+    const middle = Math.floor((truncatedAt + end) / 2);
     const [records] = await Array.fromAsync(consumer.read({ from: middle, limit: 1 }));
-    if (records !== undefined && records.record(0).epoch <= epoch) cut = middle + 1;
+    if (records !== undefined && records.record(0).epoch <= epoch) truncatedAt = middle + 1;
     else end = middle;
   }
-  await backlog.dropAfter(cut - 1);
-  if (cut > firstOffset || summary.waiting === 0) return;
-  // A trim has passed the cut, so any of the others may have been truncated too.
+  await backlog.dropAfter(truncatedAt - 1);
+  if (truncatedAt > firstOffset || summary.waiting === 0) return;
+  // A trim has passed the truncation, so any of the others may have been truncated too.
   consumer.missed(0, Math.min(firstOffset, summary.offset + 1));
   await backlog.dropAfter(-1);
 }

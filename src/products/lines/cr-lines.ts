@@ -44,7 +44,7 @@ export class CrLines {
     return this.#keepsReturns;
   }
 
-  /** What can be cut at LF by now. */
+  /** What can be split at LF by now. */
   *push(chunk: Buffer): Generator<Buffer> {
     const room = this.#options.maxLineBytes + '\r\n'.length - this.#held.length;
     let rest = chunk;

@@ -35,7 +35,7 @@ export interface CsvHeader {
   readonly nextLine: number;
 }
 
-/** The first rows that are not empty, as one separator cuts them. */
+/** The first rows that are not empty, as one separator splits them. */
 interface Sample {
   readonly separator: string;
   readonly rows: readonly CsvRow[];
@@ -72,7 +72,7 @@ function startOf(text: Buffer, options: HeaderOptions): { start: number; line: n
   return { start, line, given: options.separator ?? declared };
 }
 
-/** The separator is the one that cuts most of the first rows into as many cells as there are names. */
+/** The separator is the one that splits most of the first rows into as many cells as there are names. */
 function givenHeader(
   text: Buffer,
   canWait: boolean,
@@ -120,7 +120,7 @@ function givenHeader(
 function writtenHeader(text: Buffer, canWait: boolean, options: HeaderOptions): CsvHeader | undefined {
   const { headerLine } = options;
   const { start, line, given } = startOf(text, options);
-  // One that does not occur cuts no table. The first counts if none does.
+  // One that does not occur splits no table. The first counts if none does.
   const candidates = SEPARATORS.filter((separator, index) => index === 0 || text.includes(separator));
   const [best, second] = (given === undefined ? candidates : [given])
     .map((separator) => sampleOf(text.subarray(start), { ...options, separator }, line, headerLine !== undefined))

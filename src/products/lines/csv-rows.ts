@@ -1,5 +1,5 @@
 /**
- * Cuts CSV text into rows with csv-parse. The parser gets whole lines, a chunk at a time: its stream would hold back
+ * Splits CSV text into rows with csv-parse. The parser gets whole lines, a chunk at a time: its stream would hold back
  * the last row of a live input, and could not go on behind a malformed one.
  */
 import { CsvError, type Options, parse } from 'csv-parse/sync';
@@ -31,7 +31,7 @@ const QUOTE = 34;
 /** Python's csv module doubles the CR when it writes to a text file on Windows. */
 const SYNTAX: Options = { record_delimiter: ['\n', '\r\n', '\r\r\n'], relax_column_count: true };
 
-/** `text` ends with LF. A row with a quote that is still open there comes last. `ahead` rows are cut at once. */
+/** `text` ends with LF. A row with a quote that is still open there comes last. `ahead` rows are split at once. */
 export function* csvRows(
   text: Buffer,
   { separator: delimiter, quote }: Dialect,

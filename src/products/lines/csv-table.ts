@@ -65,7 +65,7 @@ export class CsvTable implements Table {
     const isInQuotes = this.isOpen;
     const text = this.#hold(lines);
     // A long cell must not be parsed again for each chunk that cannot end it.
-    if (!isInQuotes || text.toString('latin1').replaceAll('""', '').includes('"')) yield* this.#cut(false);
+    if (!isInQuotes || text.toString('latin1').replaceAll('""', '').includes('"')) yield* this.#split(false);
     const { maxRowBytes: maxBytes } = this.#options;
     if (this.#held.length <= maxBytes) return;
     const problem = `a quote is not closed within ${maxBytes} bytes, which is the most that a row may have`;
@@ -73,7 +73,7 @@ export class CsvTable implements Table {
   }
 
   *end(): Generator<Rows, void> {
-    yield* this.#cut(true);
+    yield* this.#split(true);
     const { headerLine } = this.#options;
     if (this.#header !== undefined || headerLine === undefined) return;
     throw invalid(`the input has no header on line ${headerLine}: check --header-line`);
@@ -91,7 +91,7 @@ export class CsvTable implements Table {
     return text;
   }
 
-  *#cut(isLast: boolean): Generator<Rows, void> {
+  *#split(isLast: boolean): Generator<Rows, void> {
     const header = (this.#header ??= this.#takeHeader(isLast));
     if (header === undefined) return;
     const text = this.#held.take();
@@ -122,8 +122,8 @@ export class CsvTable implements Table {
     const isFull = text.length > HEAD_BYTES_MAX;
     const { columns, headerLine } = this.#options;
     // Without a header, the first row may be as long as any other.
-    const isCut = isFull && (columns === undefined || headerLine !== undefined);
-    const head = isCut ? text.subarray(0, text.lastIndexOf(LINE_END, HEAD_BYTES_MAX) + 1) : text;
+    const isShortened = isFull && (columns === undefined || headerLine !== undefined);
+    const head = isShortened ? text.subarray(0, text.lastIndexOf(LINE_END, HEAD_BYTES_MAX) + 1) : text;
     const header = findHeader(head, !isLast && !isFull, this.#options);
     if (header === undefined && isFull) throw invalid(`the CSV header must be in the first ${HEAD_BYTES_MAX} bytes`);
     this.#held.push(text.subarray(header?.end ?? 0));

@@ -1,11 +1,11 @@
-/** Lines of a byte stream become records: cut, appended as they arrive, and bounded on the way. */
+/** Lines of a byte stream become records: split, appended as they arrive, and bounded on the way. */
 import { required } from '../../base/assert.ts';
 import type { LineMemory } from '../../codec/line-memory.ts';
 import { PackedValues, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormGate } from './form-gate.ts';
-import { LineCutter, type LongLine } from './line-cutter.ts';
+import { LineSplitter, type LongLine } from './line-splitter.ts';
 import { LineLedger } from './line-ledger.ts';
 import { refuse } from '../../text/json-line.ts';
 import type { LineReader } from '../../text/line-reader.ts';
@@ -58,7 +58,7 @@ export interface LineOptions {
   readonly gate?: FormGate | undefined;
   /** Finds the lines to reject: their problems, by their index. */
   readonly check?: ((lines: PackedValues) => readonly [number, string][]) | undefined;
-  /** As for the `LineCutter`. */
+  /** As for the `LineSplitter`. */
   readonly jsonAdvice?: string | undefined;
   /** Default: no line is skipped, and the first that is rejected ends the input. */
   readonly ledger?: LineLedger | undefined;
@@ -68,7 +68,7 @@ export interface LineOptions {
 
 export class LineAppender {
   readonly #appender: BoundedAppender;
-  readonly #cutter: LineCutter;
+  readonly #splitter: LineSplitter;
   readonly #reader: LineReader | undefined;
   readonly #gate: FormGate | undefined;
   readonly #check: LineOptions['check'];
@@ -85,7 +85,7 @@ export class LineAppender {
   constructor(memory: LineMemory, appender: BoundedAppender, options: LineOptions) {
     const { maxLineBytes, measuredBytes, trim, reader, jsonAdvice } = options;
     this.#appender = appender;
-    this.#cutter = new LineCutter(memory, maxLineBytes, trim ?? false, measuredBytes, jsonAdvice);
+    this.#splitter = new LineSplitter(memory, maxLineBytes, trim ?? false, measuredBytes, jsonAdvice);
     this.#reader = reader;
     this.#gate = options.gate;
     this.#check = options.check;
@@ -97,22 +97,22 @@ export class LineAppender {
 
   /** Lines seen so far. */
   get count(): number {
-    return this.#cutter.lines;
+    return this.#splitter.lines;
   }
 
   /** Bytes that are kept of a line whose end has not arrived. */
   get pendingBytes(): number {
-    return this.#cutter.pendingBytes;
+    return this.#splitter.pendingBytes;
   }
 
   /** Appends the lines that end in `chunk`, also those in front of one that is refused; resolves when it takes more. */
   async push(chunk: Buffer): Promise<void> {
-    for (const lines of this.#cutter.cut(chunk)) await this.#pass(lines);
+    for (const lines of this.#splitter.split(chunk)) await this.#pass(lines);
   }
 
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
-    for (const lines of this.#cutter.end()) await this.#pass(lines);
+    for (const lines of this.#splitter.end()) await this.#pass(lines);
     for (const lines of this.#gate?.settle() ?? []) await this.#append(lines);
     if (this.#table !== undefined) await this.#appendSteps(this.#stageRows(this.#table.end()));
   }
@@ -264,7 +264,7 @@ function sliceOf({ bytes, ranges }: PackedValues, start: number, end: number): P
   return new PackedValues(bytes, ranges.subarray(2 * start, 2 * end));
 }
 
-/** A line with the CR that the cutter may have left out. */
+/** A line with the CR that the splitter may have left out. */
 function untrimmed({ bytes, ranges }: PackedValues, index: number): Buffer {
   const end = ranges[2 * index + 1] as number;
   return bytes.subarray(ranges[2 * index], bytes[end] === CARRIAGE_RETURN ? end + 1 : end);

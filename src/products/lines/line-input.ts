@@ -97,7 +97,7 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
     ledger,
     table,
     gate: mayBeJson && isFormatAssumed ? new FormGate(names, isParsed) : undefined,
-    // A client may cut its lines into requests anywhere, so under a named format all lines are checked alike.
+    // A client may split its lines into requests anywhere, so under a named format all lines are checked alike.
     check: raw || isParsed || isFormatAssumed ? undefined : (given) => gluedLines(given, names),
     jsonAdvice: mayBeJson ? generalAdvice(names) : undefined,
   });

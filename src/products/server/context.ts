@@ -23,7 +23,7 @@ export interface ServerContext {
   readonly publisherOrder: PublisherOrder;
   /** The turn of a write that must be the one to create its target. */
   readonly creations: Semaphore;
-  /** Where all of them cut lines, by turns: nobody keeps anything there while it waits. */
+  /** Where all of them split lines, by turns: nobody keeps anything there while it waits. */
   readonly lineMemory: LineMemory;
   /** Aborted when the server is about to close. */
   readonly stopping: AbortSignal;

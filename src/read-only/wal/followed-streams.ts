@@ -33,14 +33,14 @@ export class FollowedStreams {
   readonly followers: Followers;
   readonly removals: Removals = new Removals();
   readonly truncations: Truncations = new Truncations();
-  readonly #sources: MissedCutSources;
+  readonly #sources: MissedTruncationSources;
   readonly #held = new Map<number, Held>();
   /** Of the streams that were ever truncated. */
   readonly #epochs = new Map<number, number>();
   /** Streams that may have a cursor, which needs their truncations even after the flush. */
   readonly #inUse = new Set<number>();
 
-  constructor(followers: Followers, sources: MissedCutSources) {
+  constructor(followers: Followers, sources: MissedTruncationSources) {
     this.followers = followers;
     this.#sources = sources;
   }
@@ -74,7 +74,8 @@ export class FollowedStreams {
       if (held === undefined || held.slotGeneration > held.lane.blocks.flushed.slotSequence) return;
       const { nextOffset = Infinity, epoch = 0 } = state.streams.get(streamId) ?? {};
       // A recovery has lost records that were shown here, and their offsets will be used again.
-      if (nextOffset < held.nextOffset && epoch === this.epochOf(streamId)) this.#cut(streamId, { nextOffset, epoch });
+      if (nextOffset < held.nextOffset && epoch === this.epochOf(streamId))
+        this.#truncate(streamId, { nextOffset, epoch });
       this.#held.delete(streamId);
       this.#forgetTruncations(streamId);
     });
@@ -87,7 +88,7 @@ export class FollowedStreams {
       const row = state.streams.get(streamId);
       if (row === undefined) this.#delete(streamId);
       else this.laneOf(streamId)?.memtable.trim(streamId, logStartOf(row));
-      if (row !== undefined && row.epoch > this.epochOf(streamId)) await this.#missedCut(state, row);
+      if (row !== undefined && row.epoch > this.epochOf(streamId)) await this.#missedTruncation(state, row);
       this.removals.happened(streamId);
       this.followers.wake(streamId);
       const pause = slicer.spend(1);
@@ -113,34 +114,34 @@ export class FollowedStreams {
     const row = state.streams.get(streamId);
     if (row === undefined) return undefined;
     const held = this.#held.get(streamId) ?? { lane, slotGeneration, nextOffset: row.nextOffset };
-    const isCut = header.kind === FRAME_KIND.truncation;
+    const isTruncation = header.kind === FRAME_KIND.truncation;
     const continues = firstOffset === held.nextOffset && epoch <= this.epochOf(streamId);
-    if (held.lane !== lane || !(isCut ? firstOffset <= held.nextOffset : continues)) {
+    if (held.lane !== lane || !(isTruncation ? firstOffset <= held.nextOffset : continues)) {
       throw new Error(`stream ${streamId} continues at offset ${firstOffset}, expected ${held.nextOffset}`);
     }
     held.slotGeneration = slotGeneration;
     held.nextOffset = firstOffset + header.offsetSpan;
     this.#held.set(streamId, held);
-    if (isCut) this.#cut(streamId, { nextOffset: firstOffset, epoch });
+    if (isTruncation) this.#truncate(streamId, { nextOffset: firstOffset, epoch });
     return logStartOf(row);
   }
 
   /** The stream's truncation was flushed before this process had indexed its frame. */
-  async #missedCut(state: State, row: StreamRow): Promise<void> {
+  async #missedTruncation(state: State, row: StreamRow): Promise<void> {
     const { streamId, epoch } = row;
     if (this.#inUse.has(streamId)) {
-      const nextOffset = await findMissedCut(this.#sources, state, row, this.epochOf(streamId));
-      this.#cut(streamId, { nextOffset, epoch });
+      const nextOffset = await findMissedTruncation(this.#sources, state, row, this.epochOf(streamId));
+      this.#truncate(streamId, { nextOffset, epoch });
     } else {
       this.#epochs.set(streamId, epoch);
-      this.removals.cuts.mark(streamId);
+      this.removals.truncations.mark(streamId);
     }
   }
 
-  #cut(streamId: number, end: StoredEnd): void {
+  #truncate(streamId: number, end: StoredEnd): void {
     this.#epochs.set(streamId, end.epoch);
     this.truncations.add(streamId, end);
-    this.removals.cuts.mark(streamId);
+    this.removals.truncations.mark(streamId);
     this.followers.wake(streamId);
   }
 
@@ -154,7 +155,7 @@ export class FollowedStreams {
   #forgetTruncations(streamId: number): void {
     if (this.#inUse.has(streamId) || this.#held.has(streamId)) return;
     // A feed's reader may have a lookup under way that predates their flush.
-    if (this.truncations.since(streamId, Infinity).count > 0) this.removals.cuts.mark(streamId);
+    if (this.truncations.since(streamId, Infinity).count > 0) this.removals.truncations.mark(streamId);
     this.truncations.drop(streamId);
   }
 
@@ -191,7 +192,7 @@ export function followedTail(committed: StreamTail, streams: FollowedStreams): S
   };
 }
 
-interface MissedCutSources {
+interface MissedTruncationSources {
   readonly segments: SegmentAccess;
   readonly timers: Timers;
 }
@@ -200,8 +201,8 @@ interface MissedCutSources {
  * Finds in the segments where a stream was truncated, since the manifest keeps only the highest epoch of each run: the
  * first offset with a later epoch than `epoch`, or the stream's end. Where records are unreadable, a lower one.
  */
-async function findMissedCut(
-  { segments, timers }: MissedCutSources,
+async function findMissedTruncation(
+  { segments, timers }: MissedTruncationSources,
   state: State,
   row: StreamRow,
   epoch: number,

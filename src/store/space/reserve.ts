@@ -45,7 +45,7 @@ export class Reserve {
   #lentBytes = 0;
   /** The loan of the running job, and the free room that is not part of it. */
   #job: { readonly lentBytes: number; spareBytes: number } | undefined;
-  /** For resizing in steps. The file must not be cut while a step is being written. */
+  /** For resizing in steps. The file must not be shrunk while a step is being written. */
   readonly #turns = new Turns();
   #writing: Promise<boolean> | undefined;
 
@@ -129,7 +129,7 @@ export class Reserve {
     } finally {
       await this.#turns.take(async () => {
         await this.#fill(this.#wholeBytes, JOB_SLACK_BYTES);
-        await this.#cut(this.#wholeBytes);
+        await this.#shrink(this.#wholeBytes);
         this.#job = undefined;
         if (this.#borrowers > 0) return;
         this.#takeBack();
@@ -144,7 +144,7 @@ export class Reserve {
       const before = this.bytes;
       const isWritten = await this.#fill(bytes, spareBytes);
       // The free room was not there, as under a quota: what is left of it belongs to the appends.
-      if (!isWritten) await this.#cut(before);
+      if (!isWritten) await this.#shrink(before);
       this.#hasFailedToGrow = !isWritten;
       this.#wholeBytes = Math.max(this.#wholeBytes, this.bytes);
     });
@@ -153,7 +153,7 @@ export class Reserve {
   /** Also during a job, whose loan is then taken back only up to `bytes`. */
   shrinkTo(bytes: number): Promise<void> {
     this.#wholeBytes = Math.min(this.#wholeBytes, bytes);
-    return this.#turns.take(() => this.#cut(bytes));
+    return this.#turns.take(() => this.#shrink(bytes));
   }
 
   /** Free room that the job needs passes through the file, which proves that it is there. */
@@ -161,7 +161,7 @@ export class Reserve {
     await this.#fill(lentBytes, JOB_SLACK_BYTES);
     if (this.bytes < lentBytes) return false;
     this.#job = { lentBytes, spareBytes: this.isFull() ? 0 : this.freeBytes() };
-    await this.#cut(this.bytes - lentBytes);
+    await this.#shrink(this.bytes - lentBytes);
     return true;
   }
 
@@ -198,12 +198,12 @@ export class Reserve {
     }
   }
 
-  async #cut(bytes: number): Promise<void> {
+  async #shrink(bytes: number): Promise<void> {
     for (let excess = this.bytes - bytes; excess > 0; excess -= SHRINK_STEP_BYTES) {
       const size = Math.max(0, this.bytes - Math.min(excess, SHRINK_STEP_BYTES));
-      const cut = changeFile(this.#fileSystem, { type: 'truncate', path: this.#path, size });
+      const shrunk = changeFile(this.#fileSystem, { type: 'truncate', path: this.#path, size });
       await this.#step(
-        cut.then(
+        shrunk.then(
           () => true,
           () => false,
         ),

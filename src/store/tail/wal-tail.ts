@@ -17,7 +17,7 @@ import type { LocalWriter } from '../writer/local-writer.ts';
 export interface WalTailParts {
   readonly followers: Followers;
   readonly recovered: ReadonlyMap<number, RecoveredStream>;
-  readonly cuts: StreamMarks;
+  readonly truncations: StreamMarks;
   trimming(): Trimming;
 }
 
@@ -127,7 +127,7 @@ export class WalTail implements StreamTail {
 
   released(streamId: number): void {
     // A feed's reader holds no handle, and may have a lookup under way that predates the flush of these truncations.
-    if (this.#truncations.since(streamId, Infinity).count > 0) this.#parts.cuts.mark(streamId);
+    if (this.#truncations.since(streamId, Infinity).count > 0) this.#parts.truncations.mark(streamId);
     this.#truncations.drop(streamId);
   }
 
@@ -140,9 +140,9 @@ export class WalTail implements StreamTail {
     await writer.laneFor(streamId).truncate(stream, nextOffset, (epoch) => {
       this.#truncations.add(streamId, { nextOffset, epoch });
       this.#truncating.set(streamId, writer.lane.producer.logEnd);
-      this.#parts.cuts.mark(streamId);
+      this.#parts.truncations.mark(streamId);
       this.#parts.followers.wake(streamId);
-      writer.trackers.of(stream).cut(nextOffset, firstOffset);
+      writer.trackers.of(stream).truncate(nextOffset, firstOffset);
       placed();
     });
     if ((this.#truncating.get(streamId) ?? 0) <= writer.lane.durableEnd) this.#truncating.delete(streamId);

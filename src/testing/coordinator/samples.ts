@@ -121,7 +121,7 @@ export function mergedOutput(job: Job, key: string, place?: (run: FoundRun) => n
       merged.push(joined(merged.pop()!, run, parents));
     } else {
       const { objectKey: _key, endOffset: _end, ...facts } = run;
-      merged.push({ ...facts, ...cut(run), parents });
+      merged.push({ ...facts, ...readablePart(run), parents });
     }
   }
   const generation = Math.max(...job.inputs.map((input) => input.generation)) + 1;
@@ -129,14 +129,14 @@ export function mergedOutput(job: Job, key: string, place?: (run: FoundRun) => n
 }
 
 /** What a rewrite copies of a run: nothing beyond its end. */
-function cut(run: FoundRun): { nextOffset: number; records: number } {
+function readablePart(run: FoundRun): { nextOffset: number; records: number } {
   const dense = run.records === run.nextOffset - run.firstOffset;
   const span = run.endOffset - run.firstOffset;
   return { nextOffset: run.endOffset, records: dense ? span : Math.min(run.records, span) };
 }
 
 function joined(before: JobRun, run: FoundRun, parents: JobRun['parents']): JobRun {
-  const { nextOffset, records } = cut(run);
+  const { nextOffset, records } = readablePart(run);
   const dated = before.records === 0 ? [run] : records === 0 ? [before] : [before, run];
   return {
     ...before,

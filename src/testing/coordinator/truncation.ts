@@ -18,7 +18,7 @@ async function shape(coordinator: Coordinator, streamId: number): Promise<number
 }
 
 export function truncation({ test, coordinator, reopen }: Bench): void {
-  test('runs above die, a run across ends there, and appending goes on at the cut', async () => {
+  test('runs above die, a run across ends there, and appending goes on at the truncation', async () => {
     const streamId = await thirty(coordinator);
     await coordinator.truncateStream({ streamId, nextOffset: 15, epoch: 2 });
     assert.deepEqual(await shape(coordinator, streamId), [
@@ -72,9 +72,9 @@ export function truncation({ test, coordinator, reopen }: Bench): void {
 
   test('a commit truncates and appends in one step', async () => {
     const streamId = await thirty(coordinator);
-    const cut = { streamId, nextOffset: 5, epoch: 2 };
+    const truncation = { streamId, nextOffset: 5, epoch: 2 };
     const key = await reserveKey(coordinator);
-    const commit = sampleCommit(key, [sampleRun(streamId, 5, 2, { epoch: 2 })], { truncations: [cut] });
+    const commit = sampleCommit(key, [sampleRun(streamId, 5, 2, { epoch: 2 })], { truncations: [truncation] });
     await coordinator.commitObject(commit);
     assert.deepEqual(await shape(coordinator, streamId), [
       [0, 5, 10],
@@ -89,10 +89,10 @@ export function truncation({ test, coordinator, reopen }: Bench): void {
 
   test('when a commit is refused, its truncation did not happen', async () => {
     const streamId = await thirty(coordinator);
-    const cut = { streamId, nextOffset: 5, epoch: 2 };
+    const truncation = { streamId, nextOffset: 5, epoch: 2 };
     const key = await reserveKey(coordinator);
     for (const run of [sampleRun(streamId, 30, 2, { epoch: 2 }), sampleRun(streamId, 5, 2, { epoch: 1 })]) {
-      const commit = sampleCommit(key, [run], { truncations: [cut] });
+      const commit = sampleCommit(key, [run], { truncations: [truncation] });
       await assert.rejects(coordinator.commitObject(commit), withCode('ERR_MILLRACE_CONFLICT'));
     }
     const { nextOffset, epoch } = await coordinator.streamTotals(streamId);

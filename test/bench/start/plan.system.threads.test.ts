@@ -47,9 +47,9 @@ suite('benchmark expectation', () => {
   test('acknowledgements in any order come to the same records and bytes', async () => {
     const plan = new Plan(CORPUS, 400_000);
     const [, total = 0] = plan.totals;
-    const cuts = fc.uniqueArray(fc.integer({ min: 1, max: total - 1 }), { maxLength: 6 });
+    const splits = fc.uniqueArray(fc.integer({ min: 1, max: total - 1 }), { maxLength: 6 });
     await fc.assert(
-      fc.property(cuts, fc.iterator(fc.nat(), { minLength: Infinity }), (inner, order) => {
+      fc.property(splits, fc.iterator(fc.nat(), { minLength: Infinity }), (inner, order) => {
         const bounds = [0, ...inner.sort((left, right) => left - right), total];
         const ranges = bounds.slice(1).map((next, index) => ({ first: bounds[index] ?? 0, next }));
         const expectation = new Expectation(plan);

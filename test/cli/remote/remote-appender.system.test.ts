@@ -22,7 +22,7 @@ function holding(stream: Stream, records: number): Promise<void> {
   return until(`${records} records`, async () => (await stream.info()).records === records);
 }
 
-test('batches are cut to fit a small limit of the body, up to a line that cannot fit', async (t) => {
+test('batches are split to fit a small limit of the body, up to a line that cannot fit', async (t) => {
   const site = await served(t, { maxBodyBytes: 1_000 });
   const input = [...VALUES, 'x'.repeat(1_000), 'behind'].join('\n');
   const { code, stdout, stderr } = await runCli(['ingest', site.server.url, 's', '--json'], input);

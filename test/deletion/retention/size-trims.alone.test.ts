@@ -44,7 +44,7 @@ for (const kind of ['default merges', 'forced merges', 'key compaction']) {
   });
 }
 
-test('a limit that is set or lowered cuts a large run, down to the newest record', async (t) => {
+test('a limit that is set or lowered trims a large run, down to the newest record', async (t) => {
   const host = new SimulatedHost(t);
   const store = await host.open();
   const log = await store.stream('log');
@@ -58,7 +58,7 @@ test('a limit that is set or lowered cuts a large run, down to the newest record
 });
 
 for (const cleanup of ['delete', 'compact'] as const) {
-  test(`a lower limit cuts the only run of a quiet stream with cleanup ${cleanup}`, async (t) => {
+  test(`a lower limit trims the only run of a quiet stream with cleanup ${cleanup}`, async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
     const log = await store.stream('log', { cleanup });
@@ -72,7 +72,7 @@ for (const cleanup of ['delete', 'compact'] as const) {
   });
 }
 
-test('a single flush above the limit is cut once compaction has rewritten it', async (t) => {
+test('a single flush above the limit is trimmed once compaction has rewritten it', async (t) => {
   const host = new SimulatedHost(t);
   const store = await host.open();
   const log = await store.stream('log', { ifNew: { retention: { maxBytes: 1_000 } } });
@@ -82,7 +82,7 @@ test('a single flush above the limit is cut once compaction has rewritten it', a
   assert.equal(await countOf(log), 10);
 });
 
-test('truncated records do not count towards what a cut keeps', async (t) => {
+test('truncated records do not count towards what a trim keeps', async (t) => {
   const store = await new SimulatedHost(t).open();
   const log = await store.stream('log');
   await merge(store, [log], records(20), records(20));
@@ -95,7 +95,7 @@ test('truncated records do not count towards what a cut keeps', async (t) => {
   assert.equal(await countOf(log), 21);
 });
 
-test('records of uneven size are cut exactly, and not read again until the stream has grown', async (t) => {
+test('records of uneven size are trimmed exactly, and not read again until the stream has grown', async (t) => {
   const host = new SimulatedHost(t);
   const store = await host.open();
   const log = await store.stream('log');
@@ -113,7 +113,7 @@ test('records of uneven size are cut exactly, and not read again until the strea
   assert.deepEqual(await after(2), [80, 2]);
 });
 
-test('the next process reads nothing of idle streams that were cut', async (t) => {
+test('the next process reads nothing of idle streams that were trimmed', async (t) => {
   const host = new SimulatedHost(t);
   const store = await host.open();
   const streams = await Promise.all(numbered(100, 's').map((name) => store.stream(name)));

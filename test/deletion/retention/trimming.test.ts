@@ -17,7 +17,7 @@ const START = 1_700_000_000_000;
 
 class Bench {
   readonly clock: ManualClock = new ManualClock(START);
-  readonly cut = new Set<number>();
+  readonly truncated = new Set<number>();
   readonly trimmed: [number, number][];
   readonly enforce: () => Promise<void>;
   readonly trimming: Trimming;
@@ -38,7 +38,7 @@ class Bench {
   private constructor(coordinator: LocalCoordinator, clock: ManualClock) {
     this.coordinator = coordinator;
     this.clock = clock;
-    const made = retentionOf(coordinator, clock, { hasTruncations: (streamId) => this.cut.has(streamId) });
+    const made = retentionOf(coordinator, clock, { hasTruncations: (streamId) => this.truncated.has(streamId) });
     this.trimming = made.trimming;
     this.trimmed = made.trimmed;
     this.enforce = () => made.retention.trimRuns();
@@ -140,16 +140,16 @@ test('a clock that runs a little fast or slow is trusted', () => {
 
 test('streams with a truncation in the ring are left alone, others are not', async () => {
   const bench = await Bench.open();
-  const cut = await bench.stream('cut', { maxBytes: 1 });
+  const truncated = await bench.stream('cut', { maxBytes: 1 });
   const whole = await bench.stream('whole', { maxBytes: 1 });
-  for (let run = 0; run < 3; run += 1) for (const streamId of [cut, whole]) await bench.commit(streamId);
-  bench.cut.add(cut);
+  for (let run = 0; run < 3; run += 1) for (const streamId of [truncated, whole]) await bench.commit(streamId);
+  bench.truncated.add(truncated);
   await bench.enforce();
-  assert.deepEqual([await bench.first(cut), await bench.first(whole)], [0, 20]);
+  assert.deepEqual([await bench.first(truncated), await bench.first(whole)], [0, 20]);
   assert.deepEqual(bench.trimmed, [[whole, 20]]);
-  bench.cut.clear();
+  bench.truncated.clear();
   await bench.enforce();
-  assert.equal(await bench.first(cut), 20);
+  assert.equal(await bench.first(truncated), 20);
 });
 
 test('a trim ahead of the flush is reported again once the flush has completed it', async () => {
@@ -206,9 +206,11 @@ test("an enforcement that fails stands in nobody's way", async (t) => {
 test('a stream that is deleted before its turn comes is nothing to stop at', async () => {
   const bench = await Bench.open();
   const names = ['gone', 'cut', 'kept'];
-  const [gone = 0, cut = 0, kept = 0] = await Promise.all(names.map((name) => bench.stream(name, { maxBytes: 1 })));
-  for (const streamId of [gone, cut, kept]) for (let run = 0; run < 2; run += 1) await bench.commit(streamId);
-  bench.cut.add(cut);
+  const [gone = 0, truncated = 0, kept = 0] = await Promise.all(
+    names.map((name) => bench.stream(name, { maxBytes: 1 })),
+  );
+  for (const streamId of [gone, truncated, kept]) for (let run = 0; run < 2; run += 1) await bench.commit(streamId);
+  bench.truncated.add(truncated);
   const { coordinator } = bench;
   const list = coordinator.streams.bind(coordinator);
   coordinator.streams = async (filter) => {
@@ -223,14 +225,17 @@ test('a stream that is deleted before its turn comes is nothing to stop at', asy
 test('a truncation that waits holds up only its own stream, which retention leaves alone', async () => {
   const bench = await Bench.open();
   const { trimming, coordinator } = bench;
-  const [cut, other] = [await bench.stream('cut', { maxBytes: 1 }), await bench.stream('other', { maxBytes: 1 })];
-  for (const streamId of [cut, cut, other, other]) await bench.commit(streamId);
+  const [truncated, other] = [await bench.stream('cut', { maxBytes: 1 }), await bench.stream('other', { maxBytes: 1 })];
+  for (const streamId of [truncated, truncated, other, other]) await bench.commit(streamId);
   let place = (): void => undefined;
   const placed = new Promise<void>((resolve) => (place = resolve));
-  const calls = [trimming.truncate(cut, () => placed), trimming.trim(cut, () => coordinator.trim(cut, 3))];
-  const after = trimming.exclusively(() => bench.first(cut));
+  const calls = [
+    trimming.truncate(truncated, () => placed),
+    trimming.trim(truncated, () => coordinator.trim(truncated, 3)),
+  ];
+  const after = trimming.exclusively(() => bench.first(truncated));
   await Promise.all([bench.enforce(), trimming.trim(other, () => coordinator.trim(other, 15))]);
-  assert.deepEqual([await bench.first(cut), await bench.first(other)], [0, 15]);
+  assert.deepEqual([await bench.first(truncated), await bench.first(other)], [0, 15]);
   place();
   await Promise.all(calls);
   assert.equal(await after, 3);

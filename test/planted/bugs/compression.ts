@@ -71,10 +71,10 @@ export const COMPRESSION_BUGS: readonly PlantedBug[] = [
   {
     name: 'compressed piece reused after a truncation',
     file: 'src/flush/logged-pieces.ts',
-    source: `bytes += cutAt?.has(at) === true ? Infinity : frameBytes;`,
+    source: `bytes += truncatedAt?.has(at) === true ? Infinity : frameBytes;`,
     replacement: `bytes += frameBytes;`,
     breaks: 'truncated records never return',
-    caughtBy: test('flush/logged-pieces', 'where a truncation has cut it'),
+    caughtBy: test('flush/logged-pieces', 'where a truncation has shortened it'),
   },
   {
     name: 'compressed piece matched by its size alone',

@@ -99,7 +99,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
     file: `${COMMANDS}/stream-commands.ts`,
     source: `  if (truncation.epoch <= epoch) {`,
     replacement: `  if (truncation.epoch < 0 && epoch < 0) {`,
-    breaks: 'a truncation that comes too late cuts nothing',
+    breaks: 'a truncation that comes too late removes nothing',
     caughtBy: test(CONTRACT, 'asked again it changes nothing; an older epoch is a conflict'),
   },
   {

@@ -74,7 +74,7 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
-    name: 'tracking cut with the runs it lies in',
+    name: 'tracking truncated with the runs it lies in',
     file: 'src/offsets/wal/tracker.ts',
     source: `this.#unsnapshotted.wantSnapshot();\n    for (`,
     replacement: `for (`,
@@ -85,10 +85,10 @@ export const FLUSH_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
-    name: 'tracking cut with the runs it lies in, by a recovery',
+    name: 'tracking truncated with the runs it lies in, by a recovery',
     file: 'src/store/open/open-writer.ts',
-    source: `cuts: await snapshotsOfCuts(base, ring, recovered),`,
-    replacement: `cuts: new Map(),`,
+    source: `truncationSnapshots: await snapshotsOfTruncations(base, ring, recovered),`,
+    replacement: `truncationSnapshots: new Map(),`,
     breaks: 'a truncation leaves the offsets and publishing ids below it as they were',
     caughtBy: test(
       'offsets/tracking',

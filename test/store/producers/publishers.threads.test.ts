@@ -86,13 +86,13 @@ suite('publishers of producers', () => {
     await producer.close();
   });
 
-  test('of a stream that was cut are known after a crash, though a producer took it before the cut was flushed', async (t) => {
+  test('of a stream that was truncated are known after a crash, though a producer took it before the truncation was flushed', async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
     const stream = await store.stream('a');
     await publish(stream, 1);
     await store.flush();
-    // The newest snapshot lies beside records that are cut.
+    // The newest snapshot lies beside records that are truncated.
     for (const value of ['cut', 'cut as well']) {
       await stream.append(value);
       await stream.storeOffset('billing', 0, { durable: true });

@@ -86,7 +86,7 @@ test('a slot generation that waits is flushed by flush() and by closing', async 
   assert.deepEqual(subject.segments, [7, 7]);
 });
 
-test('a cut into a slot generation that waits leaves what is below it, and what came after', async (t) => {
+test('a truncation into a slot generation that waits leaves what is below it, and what came after', async (t) => {
   const subject = await start(t);
   const [stream, other] = subject.streams as [Stream, Stream];
   await append(subject, 7);

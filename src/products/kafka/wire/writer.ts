@@ -62,7 +62,7 @@ export class WireWriter {
 
   raw(bytes: Uint8Array): void {
     if (bytes.length > PAGE_BYTES / 4) {
-      this.#cut();
+      this.#endChunk();
       this.#chunks.push(bytes);
     } else {
       this.#room(bytes.length).set(bytes, this.#at);
@@ -76,14 +76,14 @@ export class WireWriter {
 
   /** The message, with its size in front. */
   frame(): Uint8Array[] {
-    this.#cut();
+    this.#endChunk();
     this.#head.writeInt32BE(totalBytes(this.#chunks) - 4);
     return this.#chunks;
   }
 
   #room(bytes: number): Buffer {
     if (this.#at + bytes <= this.#page.length) return this.#page;
-    this.#cut();
+    this.#endChunk();
     this.#page = Buffer.allocUnsafe(PAGE_BYTES);
     this.#view = undefined;
     this.#start = 0;
@@ -91,7 +91,7 @@ export class WireWriter {
     return this.#page;
   }
 
-  #cut(): void {
+  #endChunk(): void {
     if (this.#at > this.#start) this.#chunks.push(this.#page.subarray(this.#start, this.#at));
     this.#start = this.#at;
   }

@@ -1,7 +1,7 @@
 /**
- * What a truncation leaves of a stream's tracking. The runs behind the cut take with them what they hold of it, and
- * that may be the newest snapshot. So the segment that commits a truncation has a snapshot of its own: a tracker sees
- * to that for its stream, and here it is made for slot generations that were found as the store was opened.
+ * What a truncation leaves of a stream's tracking. The runs behind the truncation take with them what they hold of it,
+ * and that may be the newest snapshot. So the segment that commits a truncation has a snapshot of its own: a tracker
+ * sees to that for its stream, and here it is made for slot generations that were found as the store was opened.
  */
 import type { Announcer } from '../base/channels.ts';
 import { inSlices, visit } from '../base/slices.ts';
@@ -17,30 +17,31 @@ import type { RecoveredFrame } from '../wal/recovered-frames.ts';
 import type { RecoveredLane } from '../wal/recovery.ts';
 
 /** Of slot generations that hold a truncation, by their sequence. */
-export type CutSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
+export type TruncationSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
 
 /** Streams whose tracking is read at once: objects may be far away. */
 const STREAMS_AT_ONCE = 16;
 
-export interface CutSources {
+export interface TruncationSources {
   readonly coordinator: Coordinator;
   readonly segments: SegmentAccess;
   readonly announcer: Announcer;
 }
 
-/** Snapshots of the cut streams, each as of the end of the slot generation that it is for. */
-export async function snapshotsOfCuts(
-  sources: CutSources,
+/** Snapshots of the truncated streams, each as of the end of the slot generation that it is for. */
+export async function snapshotsOfTruncations(
+  sources: TruncationSources,
   ring: SharedArrayBuffer,
   { frames }: RecoveredLane,
-): Promise<CutSnapshots> {
-  const cut = new Map<number, RecoveredFrame[]>();
+): Promise<TruncationSnapshots> {
+  const truncated = new Map<number, RecoveredFrame[]>();
   await inSlices(
-    visit(frames, 0.25, ({ header }) => header.kind === FRAME_KIND.truncation && cut.set(header.streamId, [])),
+    visit(frames, 0.25, ({ header }) => header.kind === FRAME_KIND.truncation && truncated.set(header.streamId, [])),
   );
-  if (cut.size > 0) await inSlices(visit(frames, 0.25, (frame) => cut.get(frame.header.streamId)?.push(frame)));
+  if (truncated.size > 0)
+    await inSlices(visit(frames, 0.25, (frame) => truncated.get(frame.header.streamId)?.push(frame)));
   const bySlotGeneration = new Map<number, Map<number, TrackingSnapshot>>();
-  const streams = [...cut];
+  const streams = [...truncated];
   for (let from = 0; from < streams.length; from += STREAMS_AT_ONCE) {
     const group = streams.slice(from, from + STREAMS_AT_ONCE);
     const loaded = await Promise.all(group.map(([streamId]) => load(sources, streamId)));
@@ -56,11 +57,11 @@ export async function snapshotsOfCuts(
 }
 
 /**
- * Damaged tracking must not keep the other streams from being opened. It is announced: the flush that follows cuts the
- * run that holds it.
+ * Damaged tracking must not keep the other streams from being opened. It is announced: the flush that follows shortens
+ * the run that holds it.
  */
 async function load(
-  { coordinator, segments, announcer }: CutSources,
+  { coordinator, segments, announcer }: TruncationSources,
   streamId: number,
 ): Promise<LoadedTracking | undefined> {
   try {
@@ -72,17 +73,19 @@ async function load(
   }
 }
 
-/** The state at the end of each slot generation in which the stream is cut. */
+/** The state at the end of each slot generation in which the stream is truncated. */
 function replay(
   { state }: LoadedTracking,
   view: DataView,
   frames: readonly RecoveredFrame[],
 ): Map<number, TrackingSnapshot> {
   const snapshots = new Map<number, TrackingSnapshot>();
-  const cuts = new Set(frames.filter(({ header }) => header.kind === FRAME_KIND.truncation).map((f) => f.slotSequence));
+  const truncating = new Set(
+    frames.filter(({ header }) => header.kind === FRAME_KIND.truncation).map((f) => f.slotSequence),
+  );
   for (const [index, { header, at, slotSequence }] of frames.entries()) {
     state.apply(trackingIn(view, at, header));
-    if (!cuts.has(slotSequence) || frames[index + 1]?.slotSequence === slotSequence) continue;
+    if (!truncating.has(slotSequence) || frames[index + 1]?.slotSequence === slotSequence) continue;
     const entries = encodeTracking(state.snapshot());
     snapshots.set(slotSequence, { entries, nextOffset: header.firstOffset + header.offsetSpan, epoch: header.epoch });
   }

@@ -1,4 +1,4 @@
-/** Cuts frames: a truncation may end a stream inside one. */
+/** Shortens frames: a truncation may end a stream inside one. */
 import { alignUp, viewOf } from '../base/bytes.ts';
 import { ABSENT, FRAME_ALIGNMENT, FRAME_FIELD, FRAME_FLAG, FRAME_HEADER_BYTES, paddedRecord } from './frame-format.ts';
 import { readFrameHeader, recordHeaderBytes } from './frame-reader.ts';
@@ -6,9 +6,9 @@ import { headerCount, keyFieldBytes, prefixBytes } from './header-format.ts';
 
 /**
  * A copy of the frame at `at` without the records from offset `end` on. Its publisher's mark goes: it names the frame's
- * last record, and that is cut.
+ * last record, and that is truncated.
  */
-export function cutFrame(source: Uint8Array, at: number, end: number): Uint8Array {
+export function truncatedFrame(source: Uint8Array, at: number, end: number): Uint8Array {
   const view = viewOf(source);
   const header = readFrameHeader(view, at);
   const span = Math.max(0, Math.min(header.offsetSpan, end - header.firstOffset));

@@ -1,12 +1,12 @@
 /**
- * Tells a reader that what it was given has been cut since, and other records have taken those offsets: by another
- * process, that is, since truncations of its own it is told of. The epoch of the last record it has says so.
+ * Tells a reader that what it was given has been truncated since, and other records have taken those offsets: by
+ * another process, that is, since truncations of its own it is told of. The epoch of the last record it has says so.
  */
 import { type Coordinator, type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { SegmentAccess } from './segment-access.ts';
 
-export class CutWatch {
+export class TruncationWatch {
   readonly #coordinator: Coordinator;
   readonly #segments: SegmentAccess;
   readonly #streamId: number;
@@ -41,7 +41,7 @@ export class CutWatch {
   }
 
   /** Whether the last record is no longer what it was. `found`: where reading would go on. */
-  async wasCut({ firstOffset, nextOffset, epoch, runs }: FoundRuns): Promise<boolean> {
+  async wasTruncated({ firstOffset, nextOffset, epoch, runs }: FoundRuns): Promise<boolean> {
     const last = this.#last;
     if (last.offset < firstOffset) return false;
     // A start may be further than what is stored yet; its record has the epoch of the stream then, or an older one.

@@ -1,11 +1,11 @@
-/** The same lines become the same records, however they are cut into calls, requests and chunks. */
+/** The same lines become the same records, however they are split into calls, requests and chunks. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import * as fc from 'fast-check';
 import type { Stream } from '../../src/index.ts';
 import { answerOf, served } from '../server/server-fixture.ts';
-import { cutAt, places } from '../support/input-samples.ts';
+import { splitAt, places } from '../support/input-samples.ts';
 import { shortOrLong } from '../support/length.ts';
 import { StoreFolder } from '../support/test-store.ts';
 import { CliHost } from './cli-process.ts';
@@ -28,7 +28,7 @@ const keyedLine = fc
   .record({ id: fc.string(), content: fc.oneof(fc.constant(samples), fc.jsonValue()) })
   .map((fields) => JSON.stringify(fields));
 
-/** Every way to cut `lines` into consecutive groups. */
+/** Every way to split `lines` into consecutive groups. */
 function groupings(lines: readonly string[]): string[][][] {
   if (lines.length === 0) return [[]];
   return lines.flatMap((_, last) =>
@@ -47,23 +47,23 @@ for (const keyField of [undefined, 'id']) {
     const { dir } = new StoreFolder(t);
     const flags = ['--format', 'lines', ...(keyField ? ['--key-field', keyField] : [])];
     const query = `format=lines${keyField ? `&keyField=${keyField}` : ''}`;
-    const post = async (name: string, body: Buffer, cuts: readonly number[]): Promise<void> => {
+    const post = async (name: string, body: Buffer, splits: readonly number[]): Promise<void> => {
       const request = client.start('POST', `/v1/streams/${name}/records?${query}`);
       const answered = answerOf(request);
-      for (const chunk of cutAt(body, cuts)) await setImmediate(request.write(chunk));
+      for (const chunk of splitAt(body, splits)) await setImmediate(request.write(chunk));
       request.end();
       const { status, text } = await answered;
       assert.equal(status, 200, text);
     };
     let streams = 0;
-    const check = async (lines: string[], cuts: number[], choice: number): Promise<void> => {
+    const check = async (lines: string[], splits: number[], choice: number): Promise<void> => {
       const expected = lines.map((line) => [keyField && (JSON.parse(line) as { id: string }).id, line]);
       const all = groupings(lines);
       for (const groups of all) {
         const [library, http] = await Promise.all([0, 1].map(() => client.store.stream(`s${(streams += 1)}`)));
         assert.ok(library && http);
         for (const text of groups.map(textOf))
-          await Promise.all([library.appendLines(text, { keyField }), post(http.name, text, cuts)]);
+          await Promise.all([library.appendLines(text, { keyField }), post(http.name, text, splits)]);
         assert.deepEqual([await recordsOf(library), await recordsOf(http)], [expected, expected]);
       }
       // A command opens the store each time, so it gets one of the groupings.

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
-import { cutFrame } from '../../src/record/frame-cut.ts';
+import { truncatedFrame } from '../../src/record/frame-truncation.ts';
 import { frameProblem, readFrameHeader } from '../../src/record/frame-reader.ts';
 import { RecordBatch, type StreamRecord } from '../../src/record/record-batch.ts';
 import { trackingIn } from '../../src/record/tracking-frames.ts';
@@ -21,16 +21,16 @@ function decode(frame: Uint8Array): StreamRecord[] {
   return [...RecordBatch.decode(frame, { name: 'the frame', baseOffset: 0 }, 0, Infinity)];
 }
 
-test('a cut frame holds exactly the records below the cut, dense or sparse, wherever the cut lies', async () => {
+test('a truncated frame holds exactly the records below the truncation, dense or sparse, wherever the truncation lies', async () => {
   await fc.assert(
     fc.property(
       fc.array(record, { minLength: 1, maxLength: 20 }),
       fc.nat({ max: 50 }),
       fc.nat({ max: 70 }),
-      (records, firstOffset, cut) => {
+      (records, firstOffset, truncatedAt) => {
         const frame = encodeFrame(records, { firstOffset, epoch: 3 });
-        const end = firstOffset + 1 + (cut % readFrameHeader(viewOf(frame), 0).offsetSpan);
-        const short = cutFrame(frame, 0, end);
+        const end = firstOffset + 1 + (truncatedAt % readFrameHeader(viewOf(frame), 0).offsetSpan);
+        const short = truncatedFrame(frame, 0, end);
         const header = readFrameHeader(viewOf(short), 0);
         assert.equal(frameProblem(header, 0, short.length), undefined);
         assert.equal(header.frameBytes, short.length);
@@ -46,10 +46,10 @@ test('a cut frame holds exactly the records below the cut, dense or sparse, wher
   );
 });
 
-test("a cut frame no longer carries its publisher's mark, for that record is cut", () => {
+test("a truncated frame no longer carries its publisher's mark, for that record is truncated", () => {
   const log = new FrameLog(10);
   log.append(['a', 'b', 'c'], { reference: 'publisher', publishingId: 9 });
-  const short = cutFrame(log.bytes, 0, 12);
+  const short = truncatedFrame(log.bytes, 0, 12);
   assert.deepEqual(trackingIn(viewOf(short), 0, readFrameHeader(viewOf(short), 0)), []);
   assert.deepEqual(
     decode(short).map(({ value }) => String(value)),

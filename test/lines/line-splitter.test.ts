@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
 import type { LineMemory } from '../../src/codec/line-memory.ts';
-import { LineCutter } from '../../src/products/lines/line-cutter.ts';
+import { LineSplitter } from '../../src/products/lines/line-splitter.ts';
 import { lineMemories } from '../support/packed-lines.ts';
 
 const AREA_BYTES = 100;
 
-interface Cutting {
+interface Splitting {
   readonly maxLineBytes?: number;
   readonly trim?: boolean;
   /** Chunks lie in the memory, as reads of a file do, and not elsewhere. */
@@ -15,16 +15,16 @@ interface Cutting {
 }
 
 /** Delivers lines as text, and overwrites the memory each time, as those do who share it. */
-function cut(
+function split(
   memory: LineMemory,
   chunks: readonly Buffer[],
   deliver: (line: string) => void,
-  { maxLineBytes = Infinity, trim = false, inPlace = false }: Cutting = {},
+  { maxLineBytes = Infinity, trim = false, inPlace = false }: Splitting = {},
 ): void {
-  const cutter = new LineCutter(memory, maxLineBytes, trim);
+  const splitter = new LineSplitter(memory, maxLineBytes, trim);
   const [scratch, area] = memory.inputs as [Buffer, Buffer];
   let count = 0;
-  const take = (pieces: ReturnType<LineCutter['cut']>): void => {
+  const take = (pieces: ReturnType<LineSplitter['split']>): void => {
     for (const lines of pieces) {
       if ('reason' in lines) throw lines.reason;
       assert.ok(lines.length > 0, 'nothing is delivered in vain');
@@ -39,15 +39,15 @@ function cut(
   };
   for (const chunk of chunks) {
     area.fill(0xee);
-    take(cutter.cut(inPlace ? area.subarray(0, chunk.copy(area)) : chunk));
+    take(splitter.split(inPlace ? area.subarray(0, chunk.copy(area)) : chunk));
   }
-  take(cutter.end());
-  assert.equal(cutter.lines, count);
+  take(splitter.end());
+  assert.equal(splitter.lines, count);
 }
 
-function linesOf(memory: LineMemory, chunks: readonly Buffer[], cutting?: Cutting): string[] {
+function linesOf(memory: LineMemory, chunks: readonly Buffer[], splitting?: Splitting): string[] {
   const lines: string[] = [];
-  cut(memory, chunks, (line) => lines.push(line), cutting);
+  split(memory, chunks, (line) => lines.push(line), splitting);
   return lines;
 }
 
@@ -61,8 +61,8 @@ const chunk = fc
   );
 
 for (const [name, memory] of lineMemories(2, AREA_BYTES)) {
-  describe(`a line cutter in ${name}`, () => {
-    it('finds the same lines wherever the chunks are cut, and wherever they lie', async () => {
+  describe(`a line splitter in ${name}`, () => {
+    it('finds the same lines wherever the chunks are split, and wherever they lie', async () => {
       await fc.assert(
         fc.property(fc.array(chunk, { maxLength: 8 }), fc.boolean(), fc.boolean(), (chunks, trim, inPlace) => {
           const expected = Buffer.concat(chunks).toString('latin1').split('\n');
@@ -81,10 +81,10 @@ for (const [name, memory] of lineMemories(2, AREA_BYTES)) {
         for (const chunks of [['ok\n12345\n'], ['ok\n123', '45\n'], ['ok\n12345'], ['ok\n', '1', '2', '3', '4', '5']]) {
           const lines: string[] = [];
           const bytes = chunks.map((text) => Buffer.from(text));
-          const cutting = { maxLineBytes: 4, inPlace };
+          const splitting = { maxLineBytes: 4, inPlace };
           assert.throws(
             () => {
-              cut(memory, bytes, (line) => lines.push(line), cutting);
+              split(memory, bytes, (line) => lines.push(line), splitting);
             },
             { code: 'ERR_MILLRACE_RECORD_TOO_LARGE', details: { line: 2, maxBytes: 4 } },
           );

@@ -1,4 +1,4 @@
-/** What opening makes of the tracking of streams that a truncation in the log cuts. */
+/** What opening makes of the tracking of streams that a truncation in the log shortens. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Announcer } from '../../src/base/channels.ts';
@@ -7,7 +7,7 @@ import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { readFrameHeader } from '../../src/record/frame-reader.ts';
 import { decodeTracking, TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
-import { snapshotsOfCuts } from '../../src/tracking/cut-tracking.ts';
+import { snapshotsOfTruncations } from '../../src/tracking/truncated-tracking.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import type { RecoveredFrame } from '../../src/wal/recovered-frames.ts';
 import type { RecoveredLane } from '../../src/wal/recovery.ts';
@@ -29,7 +29,7 @@ function recovered(log: FrameLog, slotGenerations: readonly (readonly number[])[
   return [ring, { frames } as unknown as RecoveredLane];
 }
 
-function sources(findTrackingRuns: Coordinator['findTrackingRuns']): Parameters<typeof snapshotsOfCuts>[0] {
+function sources(findTrackingRuns: Coordinator['findTrackingRuns']): Parameters<typeof snapshotsOfTruncations>[0] {
   const findRuns = async (): Promise<object> => ({ firstOffset: 0, runs: [] });
   return {
     coordinator: { findTrackingRuns, findRuns } as unknown as Coordinator,
@@ -45,12 +45,12 @@ test('a snapshot says what the log did up to the end of its slot generation, and
   const before = log.seal();
   log.truncate(1);
   log.track([offset('same filling', 0)]);
-  const cut = log.seal();
+  const truncating = log.seal();
   log.append(['1 again'], { reference: 'till', publishingId: 8 });
   log.track([offset('stays', 1)]);
-  const snapshots = await snapshotsOfCuts(
+  const snapshots = await snapshotsOfTruncations(
     sources(async () => []),
-    ...recovered(log, [before, cut, log.seal()]),
+    ...recovered(log, [before, truncating, log.seal()]),
   );
   assert.deepEqual([...snapshots.keys()], [1]);
   const snapshot = snapshots.get(1)?.get(STREAM);
@@ -70,8 +70,8 @@ test('tracking that is damaged keeps nobody from opening, and an object store ou
   const failing = (code: 'ERR_MILLRACE_SEGMENT_CORRUPT' | 'ERR_MILLRACE_UNAVAILABLE') => async (): Promise<never> => {
     throw new MillraceError(code, 'as planned');
   };
-  assert.equal((await snapshotsOfCuts(sources(failing('ERR_MILLRACE_SEGMENT_CORRUPT')), ...found)).size, 0);
-  await assert.rejects(snapshotsOfCuts(sources(failing('ERR_MILLRACE_UNAVAILABLE')), ...found), {
+  assert.equal((await snapshotsOfTruncations(sources(failing('ERR_MILLRACE_SEGMENT_CORRUPT')), ...found)).size, 0);
+  await assert.rejects(snapshotsOfTruncations(sources(failing('ERR_MILLRACE_UNAVAILABLE')), ...found), {
     code: 'ERR_MILLRACE_UNAVAILABLE',
   });
 });

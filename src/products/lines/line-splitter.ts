@@ -1,4 +1,4 @@
-/** Cuts a byte stream into lines without making an object of any of them. */
+/** Splits a byte stream into lines without making an object of any of them. */
 import { assert } from '../../base/assert.ts';
 import type { LineMemory } from '../../codec/line-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -18,7 +18,7 @@ export interface LongLine {
 }
 
 /** A line ends at `\n`, which is not part of it; anything else is, `\r` too unless `trim` is set. */
-export class LineCutter {
+export class LineSplitter {
   readonly #memory: LineMemory;
   readonly #maxLineBytes: number;
   readonly #measuredBytes: number;
@@ -63,7 +63,7 @@ export class LineCutter {
    * The lines that end in the next chunk. They are used before anybody else uses the memory, or kept with
    * `lines.kept()`. One that is too long comes in parts, so that input without any newline cannot fill the memory.
    */
-  *cut(chunk: Buffer): Generator<PackedValues | LongLine, void> {
+  *split(chunk: Buffer): Generator<PackedValues | LongLine, void> {
     let rest = chunk;
     while (rest.length > 0) {
       if (this.#pending.length > 0 || this.#overflow !== undefined) {
@@ -75,7 +75,7 @@ export class LineCutter {
         continue;
       }
       const piece = this.#inMemory(rest);
-      const ranges = this.#memory.cut(piece, this.#trim);
+      const ranges = this.#memory.split(piece, this.#trim);
       const tooLong = piece.length > this.#maxLineBytes ? this.#firstTooLong(ranges) : -1;
       const good = tooLong < 0 ? ranges : ranges.subarray(0, 2 * tooLong);
       const start = tooLong < 0 ? piece.lastIndexOf(NEWLINE) + 1 : (ranges[2 * tooLong] as number);
