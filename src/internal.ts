@@ -61,8 +61,8 @@ export { type ConsumerSummary, ORIGIN_HEADER, parseSummary } from './record/cons
 
 // Stored names to which the engine gives a meaning.
 export { LEASE_STREAM } from './record/lease-stream.ts';
-export { TOPIC_MARK_KEY } from './record/stream-config.ts';
-export { TOPIC_MARK_FORMAT } from './stream/stream-options.ts';
+export { TOPIC_LABEL_KEY } from './record/stream-config.ts';
+export { TOPIC_LABEL_FORMAT } from './stream/stream-options.ts';
 export { TRANSIENT_PUBLISHER_PREFIX } from './record/tracking-eviction.ts';
 
 // A store's directory.

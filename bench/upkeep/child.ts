@@ -13,7 +13,7 @@ import { diskBytes } from '../peers/disk.ts';
 import { Producer } from '../peers/ingest.ts';
 import type { PeerWriter } from '../peers/peer.ts';
 import { answer, jobOf } from '../processes.ts';
-import { between, type Mark, RECORD_BYTES, type Sample } from './figures.ts';
+import { between, type Totals, RECORD_BYTES, type Sample } from './figures.ts';
 
 export interface Job {
   readonly engine: 'millrace' | 'lmdb';
@@ -55,9 +55,9 @@ process.exit();
 async function measureLmdb(): Promise<Sample> {
   const log = await lmdb.open({ dir, streams: 1, recordBytes: RECORD_BYTES, window: WINDOW, ...producer.answers });
   await appendFor(log, job.seconds / 10);
-  const first = markOf(0, 0);
+  const first = totalsOf(0, 0);
   await appendFor(log, job.seconds);
-  const sample = between(first, markOf(0, 0), 0);
+  const sample = between(first, totalsOf(0, 0), 0);
   assert.equal(await log.count(), appended);
   await log.close();
   return sample;
@@ -91,13 +91,13 @@ async function measureMillrace(): Promise<Sample> {
 
   pace = { from: now(), appended };
   await appendUntilRoundEnds(log, store);
-  const first = await markIn(store);
+  const first = await totalsIn(store);
   let last = first;
   // A quick sample is too short to be sure of a merge and a packing job, so it goes on until it has seen both.
   const isEmpty = (): boolean =>
     quick && job.rate !== undefined && (last.merged <= first.merged || last.packed <= first.packed);
   while ((last.seconds - first.seconds < job.seconds || isEmpty()) && (await appendUntilRoundEnds(log, store)))
-    last = await markIn(store);
+    last = await totalsIn(store);
   assert.notEqual(last, first, 'the limit on disk space was reached before the second round of compaction ended');
   assert.equal(store.stats().compaction!.failures, 0, 'a compaction job failed');
   assert.equal((await stream.info()).records, appended);
@@ -134,7 +134,7 @@ function flushedRecordBytes(store: Millrace.Store): number {
   return storedBytes / records;
 }
 
-async function markIn(store: Millrace.Store): Promise<Mark> {
+async function totalsIn(store: Millrace.Store): Promise<Totals> {
   let [merged, packed] = [0, 0];
   for (const { key, generation, liveBytes } of await store.objects()) {
     if (generation === 0) continue;
@@ -142,10 +142,10 @@ async function markIn(store: Millrace.Store): Promise<Mark> {
     merged += records;
     if (liveBytes / records < PACKED_SHARE * flushedRecordBytes(store)) packed += records;
   }
-  return markOf(merged, packed);
+  return totalsOf(merged, packed);
 }
 
-function markOf(merged: number, packed: number): Mark {
+function totalsOf(merged: number, packed: number): Totals {
   const { user, system } = process.cpuUsage();
   return { seconds: now(), cpuSeconds: (user + system) / 1e6, appended, merged, packed };
 }

@@ -1,7 +1,7 @@
 /** What a sample observes, and whether merges and packing kept up in it. */
 
 /** Totals at one moment. All but the first two are records. */
-export interface Mark {
+export interface Totals {
   readonly seconds: number;
   readonly cpuSeconds: number;
   readonly appended: number;
@@ -9,8 +9,8 @@ export interface Mark {
   readonly packed: number;
 }
 
-/** The growth of each total between two marks. */
-export interface Sample extends Mark {
+/** The growth of each total between two moments. */
+export interface Sample extends Totals {
   /** The records of one full merge. So many may wait without a merge being due. */
   readonly mergeRecords: number;
 }
@@ -21,7 +21,7 @@ const MERGE_TOLERANCE = 0.1;
 const HEADROOM = 0.95;
 const CLOSE_ENOUGH = 0.85;
 
-export function between(first: Mark, last: Mark, mergeRecords: number): Sample {
+export function between(first: Totals, last: Totals, mergeRecords: number): Sample {
   return {
     seconds: last.seconds - first.seconds,
     cpuSeconds: last.cpuSeconds - first.cpuSeconds,

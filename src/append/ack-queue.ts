@@ -68,7 +68,7 @@ class BlockAcks {
 }
 
 /** A published block: what waits for it, and how far the log reaches once it is durable. */
-interface Mark {
+interface PendingBlock {
   readonly nextBlock: number;
   readonly logEnd: number;
   readonly acks: BlockAcks | undefined;
@@ -76,7 +76,7 @@ interface Mark {
 
 export class AckQueue {
   #open: BlockAcks | undefined;
-  readonly #marks: Mark[] = [];
+  readonly #pending: PendingBlock[] = [];
   /** One past the last published block, and the log position of its end. */
   #nextBlock: number;
   #logEnd: number;
@@ -111,18 +111,18 @@ export class AckQueue {
   }
 
   /** The open block was published: it carries all entries so far. */
-  mark(nextBlock: number, logEnd: number): void {
+  publish(nextBlock: number, logEnd: number): void {
     assert(nextBlock === this.#nextBlock + 1, 'blocks are published one after the other');
     assert(logEnd >= this.#logEnd, 'the end of the log never goes back');
     this.#nextBlock = nextBlock;
     this.#logEnd = logEnd;
-    this.#marks.push({ nextBlock, logEnd, acks: this.#open });
+    this.#pending.push({ nextBlock, logEnd, acks: this.#open });
     this.#open = undefined;
   }
 
   /** Whether a published block is not durable yet. */
-  get hasMarks(): boolean {
-    return this.#marks.length > 0;
+  get hasPendingBlocks(): boolean {
+    return this.#pending.length > 0;
   }
 
   /**
@@ -135,19 +135,19 @@ export class AckQueue {
     this.#durableBlocks = nextBlock;
     let logEnd: number | undefined;
     let settled = 0;
-    for (const mark of this.#marks) {
-      if (mark.nextBlock > nextBlock) break;
-      mark.acks?.resolve(0);
-      logEnd = mark.logEnd;
+    for (const block of this.#pending) {
+      if (block.nextBlock > nextBlock) break;
+      block.acks?.resolve(0);
+      logEnd = block.logEnd;
       settled += 1;
     }
-    this.#marks.splice(0, settled);
+    this.#pending.splice(0, settled);
     return logEnd;
   }
 
   /** Rejects everything that waits. */
   rejectAll(error: unknown): void {
-    for (const { acks } of this.#marks.splice(0)) acks?.reject(error);
+    for (const { acks } of this.#pending.splice(0)) acks?.reject(error);
     this.#open?.reject(error);
     this.#open = undefined;
   }

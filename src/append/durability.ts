@@ -126,7 +126,7 @@ export class WalDurability implements Durability {
   }
 
   closed(nextBlock: number, logEnd: number): void {
-    this.#acks.mark(nextBlock, logEnd);
+    this.#acks.publish(nextBlock, logEnd);
     if (this.#waiting || this.#failure !== undefined) return;
     this.#waiting = true;
     this.#observer.waiting(true);
@@ -176,7 +176,7 @@ export class WalDurability implements Durability {
     this.#isDelayed = false;
     if (this.#failure !== undefined) return;
     this.poll();
-    if (this.#acks.hasMarks) {
+    if (this.#acks.hasPendingBlocks) {
       this.#wait();
       return;
     }

@@ -47,7 +47,7 @@ export interface WritableStreamState {
   epoch: number;
   /** User bytes appended since the store was opened. */
   userBytes: number;
-  /** Bytes of tracking frames and publishers' marks appended since the store was opened. */
+  /** Bytes of tracking frames and publishers' tags appended since the store was opened. */
   trackingBytes: number;
   /** Its open frame has been extended, so `join` is worth a try. */
   joinsText?: boolean;

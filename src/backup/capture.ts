@@ -13,7 +13,7 @@ import type { FlushLane } from '../flush/scheduler.ts';
 import { LaneWords } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { LANE, lanesOf, NOTHING_FLUSHED } from '../wal/lanes.ts';
-import { readCleanMark } from '../wal/clean-mark.ts';
+import { readShutdownMarker } from '../wal/shutdown-marker.ts';
 import { LiveLane } from '../read-only/wal/live-lane.ts';
 import type { RecoveredLane } from '../wal/recovery.ts';
 import type { LanePlace } from '../wal/slot-files.ts';
@@ -148,7 +148,7 @@ class Capture {
     try {
       if (isBeingReplaced(manifest.fileSystem, walDirectory)) return [];
       const lanes = [LANE, ...lanesOf(manifest.fileSystem, walDirectory).keys()].filter(isUnread);
-      return lanes.filter((lane) => readCleanMark(this.#placeOf(lane), this.#flushed(lane)) === undefined);
+      return lanes.filter((lane) => readShutdownMarker(this.#placeOf(lane), this.#flushed(lane)) === undefined);
     } catch (error) {
       throw walFailure(walDirectory, error);
     }

@@ -56,8 +56,8 @@ export async function capturedInstant(
 
 /** For a private copy of the state, which nobody compacts. */
 export function scratchCoordinator(storeId: Uint8Array, state: State): LocalCoordinator {
-  const pauseMark = { isSet: true, set: async (): Promise<void> => undefined };
-  return embeddedCoordinator(scratchLedger(state), { storeId, pauseMark });
+  const pauseMarker = { isSet: true, set: async (): Promise<void> => undefined };
+  return embeddedCoordinator(scratchLedger(state), { storeId, pauseMarker });
 }
 
 /** As recovery does, with the target in the place of the store's objects. */

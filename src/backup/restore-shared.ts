@@ -1,6 +1,6 @@
 /**
  * Makes a shared store of a backup. The schema is marked first, and then claims the location: so a second attempt can
- * tell the segments of the first from anybody else's. The rows come last, in the transaction that removes the mark.
+ * tell the segments of the first from anybody else's. The rows come last, in the transaction that removes the marker.
  */
 import { isSegmentOf } from '../store/ownership/foreign-segments.ts';
 import type { BackupPlace } from './target/catalogue.ts';

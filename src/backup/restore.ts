@@ -29,7 +29,7 @@ import { Lineage } from './lineage.ts';
 import { type ReadPoint, readPoint } from './read-point.ts';
 import { componentOf, type RestoreCopying, type RestoreReport, type RestoreRequest } from './restore-options.ts';
 import { occupied, restoreShared } from './restore-shared.ts';
-import { writeSentMark } from './sent-mark.ts';
+import { writeSentMarker } from './sent-marker.ts';
 import { copyMode } from '../base/copy-mode.ts';
 import { optionsFile } from '../store/directory/options-file.ts';
 import { forgetSessions } from '../store/directory/sessions.ts';
@@ -43,7 +43,7 @@ import { hasIdentity, STORE_FILE, writeIdentity } from '../store/directory/ident
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../store/directory/lock.ts';
 import { isDirectoryPath } from '../errors/argument-checks.ts';
 import { LANE } from '../wal/lanes.ts';
-import { RESTORE_MARK, STORE_NAMES, type StorePaths } from '../store/directory/paths.ts';
+import { RESTORE_MARKER, STORE_NAMES, type StorePaths } from '../store/directory/paths.ts';
 import type { Fence } from '../base/fence.ts';
 import { fencedFileSystem } from '../base/fenced-file-system.ts';
 import { LOST_AND_FOUND } from '../base/volume.ts';
@@ -53,7 +53,7 @@ import { copyPoolOf, type StoreEnvironment, systemEnvironment } from '../store/c
 /** A directory with only these counts as empty. */
 const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, LOST_AND_FOUND]);
 /** What an attempt that was cut short leaves. */
-const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
+const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARKER]);
 
 export async function restoreChecked(
   target: TargetPlace,
@@ -100,7 +100,7 @@ export async function restoreSuccessor(
 ): Promise<void> {
   await whileLocked(options.dir, modeOf(place), async (locked) => {
     const { fileSystem, paths } = locked;
-    if (!isOutdated) findMark(fileSystem, paths);
+    if (!isOutdated) findMarker(fileSystem, paths);
     const inherits = options.objects !== undefined || fileSystem.statSync(paths.objects)?.kind === 'other';
     // A supervisor may kill each start that takes long, so an attempt keeps the segments of the one before.
     const restoration = { ...locked, ...(await read()), storeId, place, options, environment, resumed: true, inherits };
@@ -108,7 +108,7 @@ export async function restoreSuccessor(
       await copyObjects({ ...restoration, inherits: true });
       settleWalFolder(fileSystem, paths);
     }
-    writeMark(fileSystem, paths, storeId);
+    writeMarker(fileSystem, paths, storeId);
     fileSystem.removeSync(join(paths.root, STORE_FILE));
     fileSystem.syncDirectorySync(paths.root);
     await fill(restoration);
@@ -146,8 +146,8 @@ interface Place {
 }
 
 /**
- * Holds the directory's lock and its mark around `work`. The mark carries the id of the store to be, so that a second
- * attempt knows which objects the first one has made. Returns that id.
+ * Holds the directory's lock and its marker around `work`. The marker carries the id of the store to be, so that a
+ * second attempt knows which objects the first one has made. Returns that id.
  */
 function restoreInto(
   dir: string,
@@ -157,16 +157,16 @@ function restoreInto(
   work: (place: Place) => Promise<void>,
 ): Promise<Uint8Array> {
   return whileLocked(dir, mode, async (locked) => {
-    const begun = findMark(locked.fileSystem, locked.paths);
+    const begun = findMarker(locked.fileSystem, locked.paths);
     const resumed = begun !== undefined && !sameStore;
     const storeId = resumed ? begun : newStoreId;
-    if (!resumed) writeMark(locked.fileSystem, locked.paths, storeId);
+    if (!resumed) writeMarker(locked.fileSystem, locked.paths, storeId);
     await work({ ...locked, storeId, resumed });
     return storeId;
   });
 }
 
-/** Removes the directory's mark if `work` succeeds. */
+/** Removes the directory's marker if `work` succeeds. */
 async function whileLocked<T>(
   dir: string,
   mode: number,
@@ -180,7 +180,7 @@ async function whileLocked<T>(
       const { fence } = lock;
       const fileSystem = fencedFileSystem(unfenced, fence);
       const result = await work({ fileSystem, fence, paths });
-      fileSystem.removeSync(markPath(paths));
+      fileSystem.removeSync(markerPath(paths));
       fileSystem.syncDirectorySync(paths.root);
       return result;
     } finally {
@@ -216,7 +216,7 @@ async function fill(restoration: Restoration): Promise<void> {
     const { history } = await readTerms(restoration.place);
     await new Lineage(fileSystem, paths.root, restoration.place.descriptor).begin(point);
     const position = { manifest: String(revised), blocks: 0 };
-    await writeSentMark(fileSystem, paths.root, {
+    await writeSentMarker(fileSystem, paths.root, {
       ...position,
       history,
       number,
@@ -318,17 +318,17 @@ async function inheritedObjects(into: ObjectStore, { storeId, state }: Restorati
   return present;
 }
 
-function markPath({ root }: StorePaths): string {
-  return join(root, RESTORE_MARK);
+function markerPath({ root }: StorePaths): string {
+  return join(root, RESTORE_MARKER);
 }
 
 /**
- * The id in the mark of an earlier attempt; `undefined` in an empty directory. Throws for one that holds a store, or
+ * The id in the marker of an earlier attempt; `undefined` in an empty directory. Throws for one that holds a store, or
  * anything else that a restore does not make.
  */
-function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undefined {
+function findMarker(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undefined {
   const names = fileSystem.listSync(paths.root);
-  const begun = names.includes(RESTORE_MARK) && !names.includes(STORE_FILE);
+  const begun = names.includes(RESTORE_MARKER) && !names.includes(STORE_FILE);
   const stranger = names.find((name) => !IGNORED_NAMES.has(name) && !(begun && RESTORE_NAMES.has(name)));
   if (stranger !== undefined) {
     throw new MillraceError(
@@ -339,11 +339,11 @@ function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undef
   }
   if (!begun) return undefined;
   const storeId = new Uint8Array(STORE_ID_BYTES);
-  return readFileAtSync(fileSystem, markPath(paths), storeId) === STORE_ID_BYTES ? storeId : undefined;
+  return readFileAtSync(fileSystem, markerPath(paths), storeId) === STORE_ID_BYTES ? storeId : undefined;
 }
 
-function writeMark(fileSystem: FileSystem, paths: StorePaths, storeId: Uint8Array): void {
-  const path = markPath(paths);
+function writeMarker(fileSystem: FileSystem, paths: StorePaths, storeId: Uint8Array): void {
+  const path = markerPath(paths);
   fileSystem.removeSync(path);
   const file = fileSystem.openSync(path, { access: 'create' });
   try {

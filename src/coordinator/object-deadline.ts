@@ -14,14 +14,14 @@ export interface ObjectDeadline {
 /** A deleted stream's records leave a dated object sooner than this anyway, with the default grace. */
 export const SHORT_DEADLINE: number = 13 * 60_000;
 
-export const MARK_BASE: number = 8e15;
-/** A stored `rewriteBy` above this is a mark. */
-export const MARKS_FROM: number = MARK_BASE / 2;
+export const DEADLINE_FLAG_BASE: number = 8e15;
+/** A stored `rewriteBy` above this is a flag. */
+export const DEADLINE_FLAGS_FROM: number = DEADLINE_FLAG_BASE / 2;
 const LAST_DATE: number = 8.64e15;
 
 /** A `laterDeadline` as a stored `rewriteBy`: a valid date, but far beyond any real one. */
-export function markOf(deadline: number): number {
-  return Math.min(MARK_BASE + deadline, LAST_DATE);
+export function deadlineFlagOf(deadline: number): number {
+  return Math.min(DEADLINE_FLAG_BASE + deadline, LAST_DATE);
 }
 
 /** The stored `rewriteBy` for bytes that died at a time. A deadline may be as long as the largest safe integer. */
@@ -30,17 +30,19 @@ export function dateOf(diedAt: number, deadline: number): number {
 }
 
 export function describeDeadline(stored: number | undefined): ObjectDeadline {
-  // A correction of the clock lowers a mark like every stored time, which only shortens the object's grace.
-  const isMark = stored !== undefined && stored > MARKS_FROM;
-  return isMark ? { rewriteBy: undefined, laterDeadline: Math.max(0, stored - MARK_BASE) } : { rewriteBy: stored };
+  // A correction of the clock lowers a flag like every stored time, which only shortens the object's grace.
+  const isFlag = stored !== undefined && stored > DEADLINE_FLAGS_FROM;
+  return isFlag
+    ? { rewriteBy: undefined, laterDeadline: Math.max(0, stored - DEADLINE_FLAG_BASE) }
+    : { rewriteBy: stored };
 }
 
-/** The stored `rewriteBy` that satisfies both. Only one fits, so beside a date a short mark counts from `now`. */
+/** The stored `rewriteBy` that satisfies both. Only one fits, so beside a date a short flag counts from `now`. */
 export function stricter(stored: number | undefined, wanted: number, now: number): number {
   if (stored === undefined) return wanted;
   const least = Math.min(stored, wanted);
   const { laterDeadline = Infinity } = describeDeadline(Math.max(stored, wanted));
-  return least > MARKS_FROM || laterDeadline > SHORT_DEADLINE ? least : Math.min(least, now + laterDeadline);
+  return least > DEADLINE_FLAGS_FROM || laterDeadline > SHORT_DEADLINE ? least : Math.min(least, now + laterDeadline);
 }
 
 /** Whether the records that the object holds of deleted streams may be under a deadline. */

@@ -13,13 +13,13 @@ export interface CommitRun extends SegmentRun {
 }
 
 /** A publisher's latest record. */
-export interface PublisherMark {
+export interface LastPublished {
   readonly publishingId: number;
   readonly offset: number;
 }
 
-/** A mark from a coordinator that has `noteRefusedIds`. */
-export interface NotedMark extends PublisherMark {
+/** A last id from a coordinator that has `noteRefusedIds`. */
+export interface NotedLastPublished extends LastPublished {
   /** Ranges that cover the ids which conflicts have refused lately. Both ends are included. */
   readonly refusedIds?: readonly NotedIds[];
   /** Those of them that were found to hold no record. */
@@ -28,14 +28,14 @@ export interface NotedMark extends PublisherMark {
 
 export type NotedIds = readonly [from: number, to: number];
 
-/** Moves a publisher's mark from the id that the writer knows of to that of its latest record in a run. */
-export interface PublisherClaim extends PublisherMark {
+/** Moves a publisher's last id from the id that the writer knows of to that of its latest record in a run. */
+export interface PublisherClaim extends LastPublished {
   readonly reference: string;
   /** The publisher's last id before this run; `undefined`: it had none. */
   readonly previousId: number | undefined;
   /**
-   * The id of its first record in the run. A coordinator may accept any mark below it in place of `previousId`, which
-   * spares the writer a second commit.
+   * The id of its first record in the run. A coordinator may accept any last id below it in place of `previousId`,
+   * which spares the writer a second commit.
    */
   readonly firstId?: number | undefined;
 }

@@ -56,7 +56,7 @@ export function keptFrames(source: Frames, kept: KeptRuns): Frames {
   return { bytes, groups };
 }
 
-/** Returns the size of the copy. A publisher's mark stays valid, because it names the last record. */
+/** Returns the size of the copy. A publisher's tag stays valid, because it names the last record. */
 function copyFrame(frame: Uint8Array, header: FrameHeader, range: KeptRange, copy: Uint8Array): number {
   const view = viewOf(frame);
   const skipped = Math.max(0, range.from - header.firstOffset);

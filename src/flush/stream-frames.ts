@@ -68,19 +68,19 @@ export function settleFrames(view: DataView, positions: readonly number[]): Sett
   };
 }
 
-/** Each record of a publisher may have its own mark. Only the last one holds, so the others are not decoded. */
+/** Each record of a publisher may have its own tag. Only the last one holds, so the others are not decoded. */
 function trackingOf(view: DataView, tracked: readonly number[]): TrackingEntry[] {
   const newestFirst: TrackingEntry[][] = [];
-  const marks = new Map<number, number>();
+  const tags = new Map<number, number>();
   for (let index = tracked.length - 1; index >= 0; index -= 1) {
     const at = tracked[index] as number;
-    const mark = at + FRAME_HEADER_BYTES;
+    const tag = at + FRAME_HEADER_BYTES;
     const length = view.getUint8(at + FRAME_FIELD.kind) === FRAME_KIND.records ? extensionBytesAt(view, at) : 0;
-    const hash = hashPublisher(view, mark, length);
-    const later = length > 0 ? marks.get(hash) : undefined;
-    if (later !== undefined && isSamePublisher(view, mark, length, later)) continue;
+    const hash = hashPublisher(view, tag, length);
+    const later = length > 0 ? tags.get(hash) : undefined;
+    if (later !== undefined && isSamePublisher(view, tag, length, later)) continue;
     const entries = trackingIn(view, at, readFrameHeader(view, at));
-    if (length > 0 && entries.length > 0) marks.set(hash, mark);
+    if (length > 0 && entries.length > 0) tags.set(hash, tag);
     newestFirst.push(entries);
   }
   return coalesce(newestFirst.reverse().flat());

@@ -35,7 +35,7 @@ export async function consumerOffsets(
   return { consumers, firstOffset: tracked.firstOffset };
 }
 
-/** The lag of an overtaken consumer falls with each trim, so it would look healthy without a mark. */
+/** The lag of an overtaken consumer falls with each trim, so it would look healthy without a flag. */
 export function markOvertaken(consumers: readonly ConsumerOffset[], firstOffset: number): ConsumerOffset[] {
   return consumers.map((one) => (isOvertaken(one.offset, firstOffset) ? { ...one, overtaken: true } : one));
 }

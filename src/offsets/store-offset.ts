@@ -39,9 +39,9 @@ export async function storeOffset(
       );
     }
     checkEnd(end);
-    const marked = admit();
+    const flagged = admit();
     const stored = references.store(reference, offset, durable);
-    return marked === undefined ? stored : Promise.all([marked, stored]).then(() => undefined);
+    return flagged === undefined ? stored : Promise.all([flagged, stored]).then(() => undefined);
   });
 }
 

@@ -2,19 +2,19 @@
  * The publishers of a stream that this thread holds. The store is asked for each once: from then on all their records
  * come from here.
  */
-import { type PublisherMark, TrackingState } from '../record/tracking-state.ts';
+import { type LastPublished, TrackingState } from '../record/tracking-state.ts';
 import { addGap } from './refused-ids.ts';
 import type { IdRange, PublisherReferences } from '../tracking/stream-references.ts';
 
 export class HeldPublishers implements PublisherReferences {
   /** Ids that each publisher left out: the store's thread may have refused some of them. */
   readonly gaps: Map<string, IdRange[]> = new Map();
-  readonly #ask: (reference: string) => Promise<PublisherMark | undefined>;
+  readonly #ask: (reference: string) => Promise<LastPublished | undefined>;
   readonly #state = new TrackingState();
   /** By reference. One promise for all who wait, so that they go on in the order in which they came. */
   readonly #known = new Map<string, Promise<void>>();
 
-  constructor(ask: (reference: string) => Promise<PublisherMark | undefined>) {
+  constructor(ask: (reference: string) => Promise<LastPublished | undefined>) {
     this.#ask = ask;
   }
 
@@ -28,7 +28,7 @@ export class HeldPublishers implements PublisherReferences {
     return known;
   }
 
-  publisher(reference: string): PublisherMark | undefined {
+  publisher(reference: string): LastPublished | undefined {
     return this.#state.publishers.get(reference);
   }
 
@@ -50,10 +50,10 @@ export class HeldPublishers implements PublisherReferences {
   }
 
   async #load(reference: string): Promise<void> {
-    const mark = await this.#ask(reference);
+    const lastPublished = await this.#ask(reference);
     // Records that waited for room while the store was asked are newer than its answer.
-    if (mark !== undefined && this.publisher(reference) === undefined) {
-      this.#remember(reference, mark.publishingId, mark.offset);
+    if (lastPublished !== undefined && this.publisher(reference) === undefined) {
+      this.#remember(reference, lastPublished.publishingId, lastPublished.offset);
     }
   }
 

@@ -7,7 +7,7 @@ import type { RefusalOwner, RefusedIds } from './refused-ids.ts';
 import type { AckWatcher, SharedAck } from '../append/shared-ack.ts';
 import { onAbort } from '../base/abort-listeners.ts';
 import { flat } from '../base/write-text.ts';
-import type { PublisherMark } from '../coordinator/coordinator.ts';
+import type { LastPublished } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendKey } from '../record/text-key.ts';
 import type { RecordValue } from '../record/record-input.ts';
@@ -21,11 +21,16 @@ export interface Claimant {
   now(): number;
 }
 
-/** The offset of the id, if the mark tells it. Without a WAL, a mark that this process has set has none. */
-export function markedOffset(mark: PublisherMark | undefined, publishingId: number | undefined): number | undefined {
-  return mark === undefined || mark.publishingId !== publishingId || Number.isNaN(mark.offset)
+/** The offset of the id, if it is the last id. Without a WAL, a last id that this process has set has none. */
+export function offsetIfLast(
+  lastPublished: LastPublished | undefined,
+  publishingId: number | undefined,
+): number | undefined {
+  return lastPublished === undefined ||
+    lastPublished.publishingId !== publishingId ||
+    Number.isNaN(lastPublished.offset)
     ? undefined
-    : mark.offset;
+    : lastPublished.offset;
 }
 
 /** Consecutive single appends that share an acknowledgement. */
@@ -62,7 +67,7 @@ class SharedClaim implements Claim, AckWatcher {
     if (laneOffset > this.#laneOffset) return undefined;
     const id =
       laneOffset === this.#laneOffset ? this.publishingId : this.#earlierIds?.at(laneOffset - this.#laneOffset);
-    return markedOffset(this.#owner.mark, id);
+    return offsetIfLast(this.#owner.lastPublished, id);
   }
 
   add(publishingId: number, laneOffset: number): void {
@@ -115,7 +120,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
     return this;
   }
 
-  get mark(): PublisherMark | undefined {
+  get lastPublished(): LastPublished | undefined {
     return this.#references?.publisher(this.#publisher.reference);
   }
 

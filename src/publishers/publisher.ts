@@ -35,7 +35,7 @@ import {
   isPublishingId,
   type StreamOrder,
 } from './publisher-call.ts';
-import { markedOffset, PublisherClaims } from './pending-ids.ts';
+import { offsetIfLast, PublisherClaims } from './pending-ids.ts';
 import { DUPLICATE, type GroupSplit, isDuplicate } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
 import { lineCount } from '../append/line-group.ts';
@@ -345,8 +345,8 @@ export class Publisher {
   /** The sender may have gone on through another process since its last id was loaded. */
   async #catchUp(): Promise<void> {
     const references = this.#host.references();
-    const mark = await references.committed?.(this.reference);
-    if (this.#isIdle && (mark?.publishingId ?? -1) > (this.#lastId() ?? -1)) references.forget(this.reference);
+    const lastPublished = await references.committed?.(this.reference);
+    if (this.#isIdle && (lastPublished?.publishingId ?? -1) > (this.#lastId() ?? -1)) references.forget(this.reference);
   }
 
   get #refusals(): RefusedIds | undefined {
@@ -533,7 +533,7 @@ export class Publisher {
 
   async #offsetOf(id: number, claim: Claim | undefined, references: PublisherReferences): Promise<number | undefined> {
     const offset = claim?.publishingId === id ? await claim.offset : DUPLICATE;
-    return isDuplicate(offset) ? markedOffset(references.publisher(this.reference), id) : offset;
+    return isDuplicate(offset) ? offsetIfLast(references.publisher(this.reference), id) : offset;
   }
 
   #lastId(references: PublisherReferences = this.#host.references()): number | undefined {

@@ -86,10 +86,10 @@ export class RefusedIds {
     );
   }
 
-  /** A conflict with another process, which had reached `mark`, has refused the ids. */
-  conflicted([from, to]: IdRange, mark: number): void {
+  /** A conflict with another process, which had reached `lastId`, has refused the ids. */
+  conflicted([from, to]: IdRange, lastId: number): void {
     const [start, end] = this.#unjudged;
-    this.#unjudged = [mark >= from ? Math.min(mark, to) + 1 : Math.min(start, from), Math.max(end, to)];
+    this.#unjudged = [lastId >= from ? Math.min(lastId, to) + 1 : Math.min(start, from), Math.max(end, to)];
   }
 
   /** Unlike a gap, such an id may be stored, with the record of another process. */

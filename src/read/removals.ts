@@ -2,13 +2,13 @@
  * Counts the moments at which records may have gone: a log start moved, a stream was deleted, other processes were
  * looked at. Whoever goes by an answer from before such a moment asks whether what it names is still there.
  */
-import { StreamMarks } from './stream-marks.ts';
+import { StreamChanges } from './stream-changes.ts';
 
 export class Removals {
   /** Trims and deletions by this process. */
-  readonly trims: StreamMarks = new StreamMarks();
+  readonly trims: StreamChanges = new StreamChanges();
   /** Its truncations, which the counts leave out. */
-  readonly truncations: StreamMarks = new StreamMarks();
+  readonly truncations: StreamChanges = new StreamChanges();
   #count = 0;
   #own = 0;
 
@@ -23,7 +23,7 @@ export class Removals {
 
   /** This process has removed records of the stream. */
   happened(streamId: number): void {
-    this.trims.mark(streamId);
+    this.trims.note(streamId);
     this.#own += 1;
     this.#count += 1;
   }

@@ -3,14 +3,14 @@ import { lru } from '../base/lru.ts';
 import type { Coordinator, FindLimits, FoundRun } from '../coordinator/coordinator.ts';
 
 /** Answers that are remembered, in all and of one run. One that is forgotten takes a read again. */
-const MARKS_MAX = 65_536;
-export const RUN_MARKS_MAX = 1_024;
+const COUNTS_MAX = 65_536;
+export const RUN_COUNTS_MAX = 1_024;
 export const RUNS_AT_ONCE: FindLimits = { maxRuns: 256, maxBytes: Infinity };
 
 /** The batches with the run's records from `from` to `to - 1`. */
 type Scan = (run: FoundRun, from: number, to: number) => AsyncIterable<{ readonly length: number }>;
 /** An offset, and the run's records below it. */
-type Mark = readonly [offset: number, records: number];
+type KnownCount = readonly [offset: number, records: number];
 
 /** Whether every offset of the run has a record. */
 export function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean {
@@ -19,10 +19,10 @@ export function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean
 
 export class RunCounts {
   /** By stream id, the epoch in which all its runs were found dense. */
-  readonly #denseEpochs = lru<number, number>(MARKS_MAX);
+  readonly #denseEpochs = lru<number, number>(COUNTS_MAX);
   readonly #scan: Scan;
   /** The most recently used come last. */
-  readonly #marks = lru<string, readonly Mark[]>(MARKS_MAX, { weigh: (marks) => marks.length });
+  readonly #counts = lru<string, readonly KnownCount[]>(COUNTS_MAX, { weigh: (counts) => counts.length });
   /** Counts under way, by run and offset. Polls must not pile up reads on a slow object store. */
   readonly #counting = new Map<string, Promise<number>>();
 
@@ -60,16 +60,20 @@ export class RunCounts {
   }
 
   async #count(name: string, run: FoundRun, offset: number): Promise<number> {
-    const known: Mark[] = [[run.firstOffset, 0], [run.nextOffset, run.records], ...(this.#marks.get(name) ?? [])];
-    const distance = ([at]: Mark): number => Math.abs(at - offset);
-    const [nearest, base] = known.reduce((best, mark) => (distance(mark) < distance(best) ? mark : best));
+    const known: KnownCount[] = [
+      [run.firstOffset, 0],
+      [run.nextOffset, run.records],
+      ...(this.#counts.get(name) ?? []),
+    ];
+    const distance = ([at]: KnownCount): number => Math.abs(at - offset);
+    const [nearest, base] = known.reduce((best, count) => (distance(count) < distance(best) ? count : best));
     let records = base;
     if (nearest !== offset) {
       for await (const { length } of this.#scan(run, Math.min(nearest, offset), Math.max(nearest, offset)))
         records += nearest < offset ? length : -length;
     }
-    const others = this.#marks.get(name)?.filter(([at]) => at !== offset) ?? [];
-    this.#marks.set(name, [...others.slice(1 - RUN_MARKS_MAX), [offset, records]]);
+    const others = this.#counts.get(name)?.filter(([at]) => at !== offset) ?? [];
+    this.#counts.set(name, [...others.slice(1 - RUN_COUNTS_MAX), [offset, records]]);
     return records;
   }
 }

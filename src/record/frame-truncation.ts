@@ -5,7 +5,7 @@ import { readFrameHeader, recordHeaderBytes } from './frame-reader.ts';
 import { headerCount, keyFieldBytes, prefixBytes } from './header-format.ts';
 
 /**
- * A copy of the frame at `at` without the records from offset `end` on. Its publisher's mark goes: it names the frame's
+ * A copy of the frame at `at` without the records from offset `end` on. Its publisher's tag goes: it names the frame's
  * last record, and that is truncated.
  */
 export function truncatedFrame(source: Uint8Array, at: number, end: number): Uint8Array {

@@ -1,4 +1,4 @@
-/** The publishing ids of stored records. A frame's mark names only that of its last record. */
+/** The publishing ids of stored records. A frame's tag names only that of its last record. */
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_HEADER_BYTES } from './frame-format.ts';
 import { walkFrames } from './frame-reader.ts';
@@ -15,11 +15,11 @@ export interface IdBound {
 export function publishedBounds(frames: DataView, reference: string): Map<number, IdBound> {
   const bounds = new Map<number, IdBound>();
   walkFrames(frames, 0, frames.byteLength, corrupt, (header, at) => {
-    const mark = readPublisherExtension(frames, at + FRAME_HEADER_BYTES, header.extensionBytes);
-    if (mark?.reference !== reference) return;
+    const tag = readPublisherExtension(frames, at + FRAME_HEADER_BYTES, header.extensionBytes);
+    if (tag?.reference !== reference) return;
     walkRecords(frames, at, header, corrupt, (record) => {
       const following = header.recordCount - 1 - record.index;
-      bounds.set(record.at, { atMost: mark.publishingId - following, isExact: following === 0 });
+      bounds.set(record.at, { atMost: tag.publishingId - following, isExact: following === 0 });
     });
   });
   return bounds;
@@ -29,9 +29,9 @@ export function publishedBounds(frames: DataView, reference: string): Map<number
 export function publishedPosition(frames: DataView, reference: string, publishingId: number): number | undefined {
   let position: number | undefined;
   walkFrames(frames, 0, frames.byteLength, corrupt, (header, at) => {
-    const mark = readPublisherExtension(frames, at + FRAME_HEADER_BYTES, header.extensionBytes);
-    if (mark?.reference !== reference) return;
-    const index = header.recordCount - 1 - (mark.publishingId - publishingId);
+    const tag = readPublisherExtension(frames, at + FRAME_HEADER_BYTES, header.extensionBytes);
+    if (tag?.reference !== reference) return;
+    const index = header.recordCount - 1 - (tag.publishingId - publishingId);
     if (index < 0 || index >= header.recordCount) return;
     walkRecords(frames, at, header, corrupt, (record) => {
       position = record.at;

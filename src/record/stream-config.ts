@@ -60,7 +60,7 @@ export const STREAM_CONFIG_DEFAULT: StreamConfig = { compression: 'zstd', cleanu
 export const HIDDEN_STREAM_CONFIG: StreamConfig = { ...STREAM_CONFIG_DEFAULT, compression: 'lz4' };
 
 /** Where the Kafka listener describes a topic in the metadata of its streams. */
-export const TOPIC_MARK_KEY = '@kafka';
+export const TOPIC_LABEL_KEY = '@kafka';
 
 const TEXT: unique symbol = Symbol('metadata text');
 

@@ -126,7 +126,7 @@ function entryOf(view: DataView, type: number, reference: string, at: number): T
 }
 
 /**
- * A publisher's mark in the extension of a records frame: the id of the frame's last record. It is part of the frame,
+ * A publisher's tag in the extension of a records frame: the id of the frame's last record. It is part of the frame,
  * so that no crash can keep an id without its record or a record without its id.
  *
  * ```
@@ -154,7 +154,7 @@ export function writePublisherExtension(
   for (let index = 0; index < length; index += 1) bytes[at + 9 + index] = reference[index] as number;
 }
 
-/** The mark in an extension of `length` bytes; `undefined` when it does not fit. */
+/** The tag in an extension of `length` bytes; `undefined` when it does not fit. */
 export function readPublisherExtension(
   view: DataView,
   at: number,

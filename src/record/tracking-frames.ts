@@ -42,8 +42,8 @@ export function trackingIn(view: DataView, at: number, header: FrameHeader): Tra
   }
   if (header.kind === FRAME_KIND.truncation) return [{ type: TRACKING_ENTRY.truncation, offset: header.firstOffset }];
   if (header.kind !== FRAME_KIND.records || header.extensionBytes === 0 || header.recordCount === 0) return [];
-  const mark = readPublisherExtension(view, content, header.extensionBytes);
-  if (mark === undefined || mark.reference === '') return [];
+  const tag = readPublisherExtension(view, content, header.extensionBytes);
+  if (tag === undefined || tag.reference === '') return [];
   const offset = header.firstOffset + header.offsetSpan - 1;
-  return [{ type: TRACKING_ENTRY.publisher, ...mark, offset }];
+  return [{ type: TRACKING_ENTRY.publisher, ...tag, offset }];
 }

@@ -6,7 +6,7 @@ import { PUBLISHERS_MAX } from '../limits/limits.ts';
 import { isMarker, isTransientPublisher } from './tracking-eviction.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from './tracking-format.ts';
 
-export interface PublisherMark {
+export interface LastPublished {
   readonly publishingId: number;
   /** Offset of the record with that id. */
   readonly offset: number;
@@ -15,11 +15,11 @@ export interface PublisherMark {
 export class TrackingState {
   readonly #offsets = new Map<string, number>();
   /** Those that published last come last: the first one is the first to be evicted. */
-  readonly #publishers = new Map<string, PublisherMark>();
+  readonly #publishers = new Map<string, LastPublished>();
   /** Who published last, and so needs no move to the end. */
   #latest: string = '';
   /** Its entry in `#publishers`, unless that may have been removed. */
-  #latestMark: { publishingId: number; offset: number } | undefined;
+  #latestPublished: { publishingId: number; offset: number } | undefined;
   /** False saves the search for a transient publisher. */
   #mayHaveTransient: boolean = false;
 
@@ -28,14 +28,15 @@ export class TrackingState {
     return this.#offsets;
   }
 
-  /** By publisher. A mark may change with its publisher's next record. */
-  get publishers(): ReadonlyMap<string, PublisherMark> {
+  /** By publisher. A last id may change with its publisher's next record. */
+  get publishers(): ReadonlyMap<string, LastPublished> {
     return this.#publishers;
   }
 
-  publisher(reference: string): PublisherMark | undefined {
-    const mark = (reference === this.#latest ? this.#latestMark : undefined) ?? this.#publishers.get(reference);
-    return mark && { publishingId: mark.publishingId, offset: mark.offset };
+  publisher(reference: string): LastPublished | undefined {
+    const lastPublished =
+      (reference === this.#latest ? this.#latestPublished : undefined) ?? this.#publishers.get(reference);
+    return lastPublished && { publishingId: lastPublished.publishingId, offset: lastPublished.offset };
   }
 
   get isEmpty(): boolean {
@@ -57,7 +58,7 @@ export class TrackingState {
   replace(entries: Iterable<TrackingEntry>): void {
     this.#offsets.clear();
     this.#publishers.clear();
-    this.#latestMark = undefined;
+    this.#latestPublished = undefined;
     this.apply(entries);
   }
 
@@ -69,14 +70,14 @@ export class TrackingState {
     if (reference !== this.#latest) {
       this.#publishers.delete(reference);
       this.#mayHaveTransient ||= isTransientPublisher(this.#latest);
-    } else if (this.#latestMark !== undefined) {
-      this.#latestMark.publishingId = publishingId;
-      this.#latestMark.offset = offset;
+    } else if (this.#latestPublished !== undefined) {
+      this.#latestPublished.publishingId = publishingId;
+      this.#latestPublished.offset = offset;
       return undefined;
     }
     this.#latest = reference;
-    this.#latestMark = { publishingId, offset };
-    this.#publishers.set(reference, this.#latestMark);
+    this.#latestPublished = { publishingId, offset };
+    this.#publishers.set(reference, this.#latestPublished);
     if (this.#publishers.size <= PUBLISHERS_MAX) return undefined;
     const [first] = this.#publishers.keys();
     const least = this.#oldestTransient() ?? first;
@@ -86,7 +87,7 @@ export class TrackingState {
 
   #remove(reference: string): void {
     this.#publishers.delete(reference);
-    this.#latestMark = undefined;
+    this.#latestPublished = undefined;
   }
 
   /** Never the one that published last. */
@@ -101,7 +102,7 @@ export class TrackingState {
 
   /**
    * The stream was truncated and goes on at `nextOffset`: consumers beyond it go back to its end, and publishers whose
-   * last record is truncated are forgotten, for a mark must never outlive its record.
+   * last record is truncated are forgotten, for a last id must never outlive its record.
    */
   truncate(nextOffset: number): void {
     for (const [reference, offset] of this.#offsets) {
@@ -118,8 +119,8 @@ export class TrackingState {
   snapshot(): TrackingEntry[] {
     const entries: TrackingEntry[] = [];
     for (const [reference, offset] of this.#offsets) entries.push({ type: TRACKING_ENTRY.offset, reference, offset });
-    for (const [reference, mark] of this.#publishers) {
-      entries.push({ type: TRACKING_ENTRY.publisher, reference, ...mark });
+    for (const [reference, lastPublished] of this.#publishers) {
+      entries.push({ type: TRACKING_ENTRY.publisher, reference, ...lastPublished });
     }
     return entries;
   }

@@ -129,8 +129,8 @@ export class Batch {
   }
 
   /**
-   * The batch waits for the marks, or a crash could keep its offsets without the replay that they ask for. In a shared
-   * store, it waits to learn whether another process runs the consumer, and a move that is refused leaves no mark.
+   * The batch waits for the flags, or a crash could keep its offsets without the replay that they ask for. In a shared
+   * store, it waits to learn whether another process runs the consumer, and a move that is refused leaves no flag.
    */
   #noteMoves(): void {
     const context = this.#context;
@@ -148,8 +148,8 @@ export class Batch {
         const note = (): Promise<void> | undefined => consumers.moves.note(source.streamId, reference);
         const verdict = references && judgeMove(context, source, references, { reference, offset });
         // The commit reports a stream that was deleted.
-        const marked = verdict === undefined ? note() : unlessGone(verdict, undefined).then(note);
-        void marked?.catch((error: unknown) => (this.#failed ??= { error })).finally(order.hold(source));
+        const flagged = verdict === undefined ? note() : unlessGone(verdict, undefined).then(note);
+        void flagged?.catch((error: unknown) => (this.#failed ??= { error })).finally(order.hold(source));
       }
     }
   }

@@ -26,7 +26,7 @@ export interface ConsumerTies {
   /** Tells them of the offsets that others store under their names. See `ConsumerMoves`. */
   readonly moves: {
     note(sourceId: number, reference: string): Promise<void> | undefined;
-    mark(): Promise<void> | undefined;
+    flag(): Promise<void> | undefined;
   };
   findSources(): Promise<void>;
   /** Adds waiting records to the lags of `stored`. The consumers that it lacks are added, with `wholeLag`. */

@@ -2,12 +2,12 @@
 import { MillraceError } from '../errors/millrace-error.ts';
 import { haveSameSettings, metadataTextOf, STREAM_CONFIG_DEFAULT, type StreamConfig } from '../record/stream-config.ts';
 import { configOf, type Opening } from './stream-options.ts';
-import { hasOnlyPlainMark } from './topic-settings.ts';
+import { hasOnlyPlainLabel } from './topic-settings.ts';
 
 /** Whether it has no setting, as when a reader or a Kafka client has created the stream. */
 export function isBlank(config: StreamConfig): boolean {
   if (!haveSameSettings(config, STREAM_CONFIG_DEFAULT)) return false;
-  return metadataTextOf(config) === undefined || hasOnlyPlainMark(config);
+  return metadataTextOf(config) === undefined || hasOnlyPlainLabel(config);
 }
 
 /** What `opening` makes of a stream's `config`. `isUnwritten`: it, or its topic, has never had a record. */

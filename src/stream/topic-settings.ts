@@ -4,7 +4,7 @@
  */
 import { sideBySide } from '../base/side-by-side.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
-import { type StreamConfig, type StreamDescription, TOPIC_MARK_KEY } from '../record/stream-config.ts';
+import { type StreamConfig, type StreamDescription, TOPIC_LABEL_KEY } from '../record/stream-config.ts';
 import type { StreamContext } from './context.ts';
 import { configOf, type StreamChanges } from './stream-options.ts';
 
@@ -13,26 +13,26 @@ const PARTITIONS_AT_ONCE = 64;
 
 type Named = Pick<StreamDescription, 'name' | 'config'>;
 
-/** What matters here of the mark that the listener keeps in the metadata of each partition. */
-interface Mark {
+/** What matters here of the label that the listener keeps in the metadata of each partition. */
+interface TopicLabel {
   readonly topic?: unknown;
   readonly partitions?: unknown;
   readonly configs?: unknown;
 }
 
-function markOf(config: StreamConfig): Mark {
-  return config.metadata?.[TOPIC_MARK_KEY] ?? {};
+function labelOf(config: StreamConfig): TopicLabel {
+  return config.metadata?.[TOPIC_LABEL_KEY] ?? {};
 }
 
 /** The number of partitions of the topic whose partition 0 this is, and 1 for any other stream. */
 function partitionCountOf({ name, config }: Named): number {
-  const { topic, partitions } = markOf(config);
+  const { topic, partitions } = labelOf(config);
   return topic === name && typeof partitions === 'number' ? partitions : 1;
 }
 
 /** Whether the metadata only says that the stream is part of a topic which was created without configs. */
-export function hasOnlyPlainMark(config: StreamConfig): boolean {
-  return Object.keys(config.metadata ?? {}).length === 1 && JSON.stringify(markOf(config).configs) === '{}';
+export function hasOnlyPlainLabel(config: StreamConfig): boolean {
+  return Object.keys(config.metadata ?? {}).length === 1 && JSON.stringify(labelOf(config).configs) === '{}';
 }
 
 /** Whether none of the other partitions has ever had a record. */

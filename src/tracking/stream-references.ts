@@ -1,5 +1,5 @@
 /** A stream's consumers and publishers on the writing side, wherever they are kept. */
-import type { PublisherMark, TrackedOffsets } from '../coordinator/coordinator.ts';
+import type { LastPublished, TrackedOffsets } from '../coordinator/coordinator.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 
 export interface ConsumerPosition {
@@ -60,9 +60,9 @@ export interface PublisherReferences {
    */
   ready(reference: string): Promise<void> | undefined;
   /** The publisher's latest record as far as it is known here. */
-  publisher(reference: string): PublisherMark | undefined;
+  publisher(reference: string): LastPublished | undefined;
   /** Where other processes may publish: the latest record that is committed now. Rejects in an outage. */
-  committed?(reference: string): Promise<PublisherMark | undefined> | undefined;
+  committed?(reference: string): Promise<LastPublished | undefined> | undefined;
   /**
    * Comes before duplicates are answered. It waits only briefly for the coordinator. Rejects without an answer, if the
    * stream is gone, or if a conflict in any process has refused one of them and it is not stored once `earlier` appends

@@ -41,7 +41,7 @@ export interface TrackedStreams {
   /** Keeps a stream open until all that the store's own lane holds now is in segments. */
   keepUntilFlushed(stream: TrackedStream): void;
   /** Without a WAL, offsets are written after this. See `ConsumerMoves`. */
-  markMoves(): Promise<void> | undefined;
+  flagMoves(): Promise<void> | undefined;
 }
 
 /** What trackers tell the time by, and wait with. */

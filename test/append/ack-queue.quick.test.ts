@@ -18,30 +18,30 @@ describe('the queue of acknowledgements', () => {
     const settled: number[] = [];
     for (const block of [1, 2, 3]) {
       for (const entry of [0, 1]) void queue.add(block * 10 + entry).then((offset) => settled.push(offset));
-      queue.mark(block, block * 1000);
+      queue.publish(block, block * 1000);
     }
     assert.equal(queue.settle(0), undefined);
     assert.equal(queue.settle(2), 2000);
     await turn();
     assert.deepEqual(settled, [10, 11, 20, 21]);
-    assert.equal(queue.hasMarks, true);
+    assert.equal(queue.hasPendingBlocks, true);
     assert.equal(queue.settle(2), undefined);
     assert.equal(queue.settle(3), 3000);
     await turn();
     assert.deepEqual(settled, [10, 11, 20, 21, 30, 31]);
-    assert.equal(queue.hasMarks, false);
+    assert.equal(queue.hasPendingBlocks, false);
   });
 
   it('leaves entries of the open block waiting', async () => {
     const queue = new AckQueue(0, 0);
     const settled: number[] = [];
     void queue.add(1).then((offset) => settled.push(offset));
-    queue.mark(1, 100);
+    queue.publish(1, 100);
     const open = queue.add(2).then((offset) => settled.push(offset));
     assert.equal(queue.settle(1), 100);
     await turn();
     assert.deepEqual(settled, [1]);
-    queue.mark(2, 200);
+    queue.publish(2, 200);
     assert.equal(queue.settle(2), 200);
     await open;
     assert.deepEqual(settled, [1, 2]);
@@ -49,19 +49,19 @@ describe('the queue of acknowledgements', () => {
 
   it('says how far the log is durable also for blocks that nobody waits for', () => {
     const queue = new AckQueue(0, 0);
-    queue.mark(1, 100);
-    queue.mark(2, 200);
+    queue.publish(1, 100);
+    queue.publish(2, 200);
     assert.equal(queue.settle(1), 100);
     assert.equal(queue.settle(2), 200);
   });
 
   it('asserts that blocks are published in order', () => {
     const queue = new AckQueue(7, 100);
-    for (const nextBlock of [7, 9]) assert.throws(() => queue.mark(nextBlock, 200), /one after the other/);
-    assert.throws(() => queue.mark(8, 99), /never goes back/);
-    queue.mark(8, 200);
-    assert.throws(() => queue.mark(8, 300), /one after the other/);
-    assert.throws(() => queue.mark(9, 199), /never goes back/);
+    for (const nextBlock of [7, 9]) assert.throws(() => queue.publish(nextBlock, 200), /one after the other/);
+    assert.throws(() => queue.publish(8, 99), /never goes back/);
+    queue.publish(8, 200);
+    assert.throws(() => queue.publish(8, 300), /one after the other/);
+    assert.throws(() => queue.publish(9, 199), /never goes back/);
   });
 
   it('acknowledges nothing on the word of a durable count that passes what is published, or goes back', async () => {
@@ -69,7 +69,7 @@ describe('the queue of acknowledgements', () => {
     const settled: number[] = [];
     for (const nextBlock of [8, 9]) {
       void queue.add(nextBlock).then((offset) => settled.push(offset));
-      queue.mark(nextBlock, 100 * nextBlock);
+      queue.publish(nextBlock, 100 * nextBlock);
     }
     queue.settle(8);
     assert.throws(() => queue.settle(10), /only published blocks/);
@@ -83,7 +83,7 @@ describe('the queue of acknowledgements', () => {
       const queue = new AckQueue(0, 0);
       const appends = [0, 1, 2].map((offset) => {
         const append = enqueue(queue, offset, hasPromise);
-        if (offset < 2) queue.mark(offset + 1, offset);
+        if (offset < 2) queue.publish(offset + 1, offset);
         return append.catch((error: unknown) => error);
       });
       queue.settle(1);
@@ -96,7 +96,7 @@ describe('the queue of acknowledgements', () => {
   it('keeps log order however appends with and without a promise are mixed', async () => {
     const action = fc.oneof(
       fc.record({ do: fc.constantFrom('add' as const, 'push' as const), count: fc.oneof(fc.nat(3), fc.nat(300)) }),
-      fc.record({ do: fc.constant('mark' as const), count: fc.constant(0) }),
+      fc.record({ do: fc.constant('publish' as const), count: fc.constant(0) }),
       fc.record({ do: fc.constant('settle' as const), count: fc.nat(4) }),
     );
     await fc.assert(
@@ -107,8 +107,8 @@ describe('the queue of acknowledgements', () => {
         let pushed = 0;
         let durable = 0;
         for (const { do: what, count } of actions) {
-          if (what === 'mark') {
-            queue.mark(entriesThrough.length, entriesThrough.length);
+          if (what === 'publish') {
+            queue.publish(entriesThrough.length, entriesThrough.length);
             entriesThrough.push(pushed);
           } else if (what === 'settle') {
             const before = durable;
@@ -121,7 +121,7 @@ describe('the queue of acknowledgements', () => {
           }
           await turn();
           assert.equal(settled.length, entriesThrough[durable]);
-          assert.equal(queue.hasMarks, durable < entriesThrough.length - 1);
+          assert.equal(queue.hasPendingBlocks, durable < entriesThrough.length - 1);
         }
         assert.ok(settled.every((offset, index) => offset === index));
       }),

@@ -70,7 +70,7 @@ test('a duplicate in flight gets the offset of its original, with other records 
   assert.deepEqual(answers.at(-1), { offset: 2, duplicate: true });
 });
 
-test('every mark is counted, and a publisher alone leads to snapshots in later slots', async (t) => {
+test('every tag is counted, and a publisher alone leads to snapshots in later slots', async (t) => {
   const store = await openStore(t);
   const publisher = (await store.stream('s')).publisher('p');
   for (let id = 1; id <= 3; id += 1) {

@@ -7,7 +7,12 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { ManualClock } from '../../src/base/clock.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
-import { BLOCK_FIELD, BLOCK_HEADER_BYTES, blockBytes, CLOSE_MARK_NAME } from '../../src/coordinator/manifest/format.ts';
+import {
+  BLOCK_FIELD,
+  BLOCK_HEADER_BYTES,
+  blockBytes,
+  CLOSE_MARKER_NAME,
+} from '../../src/coordinator/manifest/format.ts';
 import type { DiskSnapshot } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { viewOf } from '../../src/base/bytes.ts';
@@ -21,7 +26,7 @@ const DIRECTORY = join(ROOT, 'manifest');
 
 interface GoldenManifest {
   readonly disk: DiskSnapshot;
-  /** Without the mark of its last close. */
+  /** Without the marker of its last close. */
   readonly unmarked: DiskSnapshot;
   readonly storeId: Uint8Array;
 }
@@ -55,7 +60,7 @@ async function manifestSubject(golden: GoldenManifest, name: string, bytes: Uint
   const path = join(DIRECTORY, name);
   const blocks = blocksOf(bytes);
   const isLog = name.endsWith('.log');
-  const isMark = name === CLOSE_MARK_NAME;
+  const isMarker = name === CLOSE_MARKER_NAME;
   const state = await stateWith(golden, path, bytes);
   // A store that was closed says how far its log reached: without that a log that was cut opens.
   const unmarked = { ...golden, disk: golden.unmarked };
@@ -80,8 +85,8 @@ async function manifestSubject(golden: GoldenManifest, name: string, bytes: Uint
       return;
     }
     const torn = isLog && firstDamaged > 0 && firstDamaged > intact.lastIndexOf(true);
-    // A damaged mark tells nothing, and costs nothing else.
-    const allowed = firstDamaged < 0 || isMark ? [state] : torn ? [before[firstDamaged - 1]] : [];
+    // A damaged marker tells nothing, and costs nothing else.
+    const allowed = firstDamaged < 0 || isMarker ? [state] : torn ? [before[firstDamaged - 1]] : [];
     assert.ok(
       allowed.some((each) => isDeepStrictEqual(each, found)),
       'damage was believed, or taken for the end',
@@ -100,7 +105,7 @@ export async function manifestSubjects(): Promise<Subject[]> {
     const storeId = first.bytes.slice(BLOCK_FIELD.storeId, BLOCK_FIELD.storeId + 16);
     const disk = goldenDisk(store);
     const marked = disk.snapshot();
-    if (names.includes(CLOSE_MARK_NAME)) disk.removeSync(join(DIRECTORY, CLOSE_MARK_NAME));
+    if (names.includes(CLOSE_MARKER_NAME)) disk.removeSync(join(DIRECTORY, CLOSE_MARKER_NAME));
     const golden = { disk: marked, unmarked: disk.snapshot(), storeId };
     for (const { name, bytes } of files) {
       const subject = await manifestSubject(golden, name, bytes);

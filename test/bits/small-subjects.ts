@@ -1,9 +1,9 @@
-/** The two files that are read whole at open and hold one fact each: the store's identity, and the clean mark. */
+/** The two files that are read whole at open and hold one fact each: the store's identity, and the shutdown marker. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { hasLog, readIdentity } from '../../src/store/directory/identity.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { takeCleanMark } from '../../src/wal/clean-mark.ts';
+import { takeShutdownMarker } from '../../src/wal/shutdown-marker.ts';
 import { differs } from './damages.ts';
 import { goldenDisk, goldenFile, goldenFiles, ROOT } from './golden-files.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
@@ -35,7 +35,7 @@ function identitySubject(store: string): Subject {
   };
 }
 
-async function cleanMarkSubject(store: string): Promise<Subject> {
+async function shutdownMarkerSubject(store: string): Promise<Subject> {
   const wal = join(ROOT, 'wal');
   const path = join(wal, 'lane-000.clean');
   const bytes = goldenFile(store, 'wal/lane-000.clean');
@@ -49,17 +49,17 @@ async function cleanMarkSubject(store: string): Promise<Subject> {
   const take = (content: Uint8Array): Promise<unknown> => {
     const disk = new SimulatedDisk();
     disk.put(path, content);
-    return takeCleanMark({ fileSystem: disk, directory: wal, storeId, lane: 0 }, flushed);
+    return takeShutdownMarker({ fileSystem: disk, directory: wal, storeId, lane: 0 }, flushed);
   };
-  const mark = await take(bytes);
-  assert.ok(mark !== undefined);
+  const marker = await take(bytes);
+  assert.ok(marker !== undefined);
   return {
     name: `${store}/wal/lane-000.clean`,
     bytes,
     donors: [goldenFile(store === 'clean' ? 'compacted' : 'clean', 'wal/lane-000.clean')],
-    // A mark that does not hold costs the reading of the log, and is no error.
+    // A marker that does not hold costs the reading of the log, and is no error.
     check: async (damaged) => {
-      assert.deepEqual(await take(damaged), differs(bytes, damaged, 0, bytes.length) ? undefined : mark);
+      assert.deepEqual(await take(damaged), differs(bytes, damaged, 0, bytes.length) ? undefined : marker);
     },
   };
 }
@@ -68,7 +68,7 @@ export async function smallSubjects(): Promise<Subject[]> {
   return [
     identitySubject('killed'),
     identitySubject('diskless'),
-    await cleanMarkSubject('clean'),
-    await cleanMarkSubject('compacted'),
+    await shutdownMarkerSubject('clean'),
+    await shutdownMarkerSubject('compacted'),
   ];
 }

@@ -113,14 +113,14 @@ suite('dump', () => {
     }
   });
 
-  test('the clean mark shows where the log goes on', async () => {
+  test('the shutdown marker shows where the log goes on', async () => {
     const fixture = await storeWith({ values: ['a'] });
-    const mark = firstFileOf(fixture.store, '.clean');
-    const { start, flushed } = (await dumpOf(mark)) as unknown as Record<'start' | 'flushed', Record<string, number>>;
+    const marker = firstFileOf(fixture.store, '.clean');
+    const { start, flushed } = (await dumpOf(marker)) as unknown as Record<'start' | 'flushed', Record<string, number>>;
     assert.deepEqual([start['slotSequence'], flushed['slotSequence']], [1, 0]);
-    assert.match(await host.succeed(['dump', mark]), /^resumes at slot sequence +1$/m);
-    appendFileSync(mark, 'x');
-    const { code, stdout } = await host.run(['dump', mark]);
+    assert.match(await host.succeed(['dump', marker]), /^resumes at slot sequence +1$/m);
+    appendFileSync(marker, 'x');
+    const { code, stdout } = await host.run(['dump', marker]);
     assert.equal(code, 1);
     assert.match(stdout, /^damaged: expected \d+ bytes, found \d+$/m);
     fixture.remove();

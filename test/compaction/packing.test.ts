@@ -109,11 +109,11 @@ test('background merges copy while appends are fast, and pack later', async (t) 
   for (let round = 0; round < 2; round += 1) await world.append({ streamId, records: plain(2_000) });
   const agent = world.agent({ minFirstGenerationAge: 0, maxFirstGenerationAge: 0, interval: 100 });
   t.after(() => agent.stop());
-  const marks = async () => (await world.coordinator.listObjects({ state: 'committed' })).map(isPacked).join();
+  const flags = async () => (await world.coordinator.listObjects({ state: 'committed' })).map(isPacked).join();
   const reaches = (expected: string) =>
     until(expected, async () => {
       world.clock.advance(10);
-      return (await marks()) === expected;
+      return (await flags()) === expected;
     });
   void agent.admit([{ records: 1, userBytes: 2 ** 50 }]);
   agent.start();

@@ -4,7 +4,7 @@ import { suite, test } from 'node:test';
 import { runPlan } from '../../src/compaction/job/job-run.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
-import { type JobPlan, PACKED_MARK } from '../../src/coordinator/job.ts';
+import { type JobPlan, PACKED_FLAG } from '../../src/coordinator/job.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../src/limits/limits.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { CHUNK_CHECKED_FROM } from '../../src/segment/chunk-format.ts';
@@ -49,7 +49,7 @@ suite('a merge', () => {
     assert.deepEqual([summary.jobs, summary.inputs, summary.outputs], [1, 5, 1]);
     assert.deepEqual([await world.read(a), await world.read(b)], before);
     const [object] = await world.coordinator.listObjects({});
-    assert.deepEqual([object?.generation, object?.liveRuns], [PACKED_MARK + 1, 2]);
+    assert.deepEqual([object?.generation, object?.liveRuns], [PACKED_FLAG + 1, 2]);
     await world.check();
   });
 

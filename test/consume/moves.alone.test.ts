@@ -124,7 +124,7 @@ for (const mode of MODES) {
     );
   });
 
-  scenario(mode, 'stream', 'a batch stores its offset only once the mark is durable', async (scene, t) => {
+  scenario(mode, 'stream', 'a batch stores its offset only once the flag is durable', async (scene, t) => {
     const { store, source, time } = scene;
     const { coordinator } = (await scene.streamOf('a')).readParts().context;
     const configure = coordinator.configureStream.bind(coordinator);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { marked } from '../../src/products/kafka/topics/layout.ts';
+import { labelled } from '../../src/products/kafka/topics/layout.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
@@ -38,7 +38,7 @@ export function emptiedStreams(open: OpenCoordinator): void {
     let opened = await open(clock, BENCH_TIMES);
     t.after(() => opened.dispose());
     let coordinator = opened.coordinator;
-    const metadata = marked({}, { topic: 'topic', partitions: 2, configs: {} });
+    const metadata = labelled({}, { topic: 'topic', partitions: 2, configs: {} });
     const earlier = await makeStream(coordinator, 'earlier');
     const trimmed = await makeStream(coordinator, 'trimmed', { retention, metadata: { owner: 'ann' } });
     const refilled = await makeStream(coordinator, 'refilled', { retention });

@@ -15,7 +15,7 @@ import { asShared } from '../../src/testing/memory-coordinator.ts';
 
 export const DIRECTORY: string = '/store/manifest';
 export const CURRENT_PATH: string = `${DIRECTORY}/CURRENT`;
-export const CLOSE_MARK_PATH: string = `${DIRECTORY}/LAST-CLOSE`;
+export const CLOSE_MARKER_PATH: string = `${DIRECTORY}/LAST-CLOSE`;
 export const STORE_ID: Uint8Array = Uint8Array.from({ length: 16 }, (_, index) => index + 1);
 
 export function pathOf(fileNumber: number, kind: ManifestFileKind): string {

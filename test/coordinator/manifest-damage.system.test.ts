@@ -5,7 +5,7 @@ import { ManualClock } from '../../src/base/clock.ts';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
 import { withCode } from '../../src/testing/object-store-contract.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { CLOSE_MARK_PATH, CURRENT_PATH, dump, EVENTFUL, openOver, pathOf } from './fixture.ts';
+import { CLOSE_MARKER_PATH, CURRENT_PATH, dump, EVENTFUL, openOver, pathOf } from './fixture.ts';
 
 const corrupt = withCode('ERR_MILLRACE_MANIFEST_CORRUPT');
 
@@ -151,7 +151,7 @@ suite('manifest damage', () => {
   test('the log of another time, put back after a clean close, is refused; a longer one is not', async () => {
     const fileSystem = recorded.fileSystem.copy();
     await dumpOf(fileSystem);
-    const [log, mark] = [pathOf(1, 'log'), CLOSE_MARK_PATH].map((path) => fileSystem.contentOf(path).slice());
+    const [log, marker] = [pathOf(1, 'log'), CLOSE_MARKER_PATH].map((path) => fileSystem.contentOf(path).slice());
     const later = fileSystem.copy();
     const coordinator = await openOver(later);
     await coordinator.trim(1, 3);
@@ -164,7 +164,7 @@ suite('manifest damage', () => {
       assert.match(error.message, /the log ends here, but ended at \d+ when the store was closed/);
       return true;
     });
-    later.put(CLOSE_MARK_PATH, mark!);
+    later.put(CLOSE_MARKER_PATH, marker!);
     assert.deepEqual(await dumpOf(later), state);
   });
 
@@ -182,7 +182,7 @@ suite('manifest damage', () => {
     await assert.rejects(openOver(left), /has changed since the store was closed/);
   });
 
-  test('a full disk keeps the mark of before, and can be closed on', async () => {
+  test('a full disk keeps the marker of before, and can be closed on', async () => {
     for (const operation of ['create', 'write', 'sync', 'rename', 'syncDirectory'] as const) {
       const fileSystem = recorded.fileSystem.copy();
       await dumpOf(fileSystem);
@@ -191,9 +191,9 @@ suite('manifest damage', () => {
       const state = await dump(coordinator);
       let full = 0;
       fileSystem.onCall = (call) => {
-        const isMark = call.operation === operation && /LAST-CLOSE|manifest$/.test(call.path);
-        full += isMark ? 1 : 0;
-        return isMark ? { error: full % 2 === 0 ? 'EDQUOT' : 'ENOSPC' } : undefined;
+        const isMarker = call.operation === operation && /LAST-CLOSE|manifest$/.test(call.path);
+        full += isMarker ? 1 : 0;
+        return isMarker ? { error: full % 2 === 0 ? 'EDQUOT' : 'ENOSPC' } : undefined;
       };
       await coordinator.close();
       fileSystem.onCall = undefined;
@@ -203,19 +203,19 @@ suite('manifest damage', () => {
     }
   });
 
-  test('a mark that is damaged, cut or gone costs nothing but what it would have told', async () => {
+  test('a marker that is damaged, cut or gone costs nothing but what it would have told', async () => {
     const fileSystem = recorded.fileSystem.copy();
     const state = await dumpOf(fileSystem);
-    const mark = fileSystem.contentOf(CLOSE_MARK_PATH).slice();
+    const marker = fileSystem.contentOf(CLOSE_MARKER_PATH).slice();
     const none = fileSystem.copy();
-    none.removeSync(CLOSE_MARK_PATH);
+    none.removeSync(CLOSE_MARKER_PATH);
     assert.deepEqual(await dumpOf(none), state);
-    for (let index = 0; index < mark.length; index += 1) {
+    for (let index = 0; index < marker.length; index += 1) {
       for (let bit = 0; bit < 8; bit += 1) {
-        assert.deepEqual(await withFlip(fileSystem, CLOSE_MARK_PATH, index, bit), state, `bit ${bit} of ${index}`);
+        assert.deepEqual(await withFlip(fileSystem, CLOSE_MARKER_PATH, index, bit), state, `bit ${bit} of ${index}`);
       }
       const copy = fileSystem.copy();
-      copy.put(CLOSE_MARK_PATH, mark.subarray(0, index));
+      copy.put(CLOSE_MARKER_PATH, marker.subarray(0, index));
       assert.deepEqual(await dumpOf(copy), state);
     }
   });

@@ -11,7 +11,7 @@ import { Reserve } from '../../src/store/space/reserve.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { systemError } from '../../src/testing/disk/calls.ts';
 import { RecordingFileSystem, type Operation } from '../support/recording-file-system.ts';
-import { CLOSE_MARK_PATH, CURRENT_PATH, DIRECTORY, dump, EVENTFUL, openOver, pathOf } from './fixture.ts';
+import { CLOSE_MARKER_PATH, CURRENT_PATH, DIRECTORY, dump, EVENTFUL, openOver, pathOf } from './fixture.ts';
 
 const CHANGING: readonly Operation[] = ['open', 'write', 'sync', 'rename', 'syncDirectory', 'remove', 'truncate'];
 
@@ -309,7 +309,7 @@ suite('manifest swap', () => {
       pathOf(2, 'snapshot'),
       pathOf(2, 'log'),
       `${CURRENT_PATH}.tmp`,
-      `${CLOSE_MARK_PATH}.tmp`,
+      `${CLOSE_MARKER_PATH}.tmp`,
       `${pathOf(3, 'snapshot')}.tmp`,
     ]) {
       disk.put(name, Uint8Array.of(1));

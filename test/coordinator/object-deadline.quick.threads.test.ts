@@ -12,12 +12,12 @@ for (const [name, deletionDeadline, expected] of [
     const world = await World.open();
     const { coordinator } = world;
     const [kept, doomed] = [await world.stream('kept'), await world.stream('doomed', { deletionDeadline: DAY })];
-    const marked = await world.append({ streamId: kept, records: plain(1) });
+    const flagged = await world.append({ streamId: kept, records: plain(1) });
     await coordinator.configureStream(kept, (config) => ({ ...config, deletionDeadline }));
     const dated = await world.append({ streamId: doomed, records: plain(1) });
     const job = (await coordinator.claimJob(
       'worker',
-      { kind: 'merge', inputKeys: [marked, dated], hints: {} },
+      { kind: 'merge', inputKeys: [flagged, dated], hints: {} },
       MINUTE,
     ))!;
     const outputs = [mergedOutput(job, await reserveKey(coordinator))];

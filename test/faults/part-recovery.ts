@@ -14,7 +14,7 @@ import type { LaneStart } from '../../src/ring/producer.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';
 import type { Nodes } from '../../src/testing/disk/nodes.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { readCleanMark } from '../../src/wal/clean-mark.ts';
+import { readShutdownMarker } from '../../src/wal/shutdown-marker.ts';
 import { recoverLane, type RecoveredLane, type StreamPosition } from '../../src/wal/recovery.ts';
 import { existingGeometry, type LanePlace } from '../../src/wal/slot-files.ts';
 import { type Answer, digestOfFiles, LOG, MANIFEST } from './footprint.ts';
@@ -106,7 +106,7 @@ class LogRecovery {
     const fileSystem = files.into(memory);
     const place: LanePlace = { fileSystem, directory: LOG, storeId: this.#storeId, lane: LANE };
     const flushed = this.#state.lanes.get(LANE) ?? NOTHING_FLUSHED;
-    const clean = readCleanMark(place, flushed)?.start;
+    const clean = readShutdownMarker(place, flushed)?.start;
     const stored = (streamId: number): StreamPosition | undefined => this.#state.streams.get(streamId);
     let answer: Answer;
     try {

@@ -1,6 +1,6 @@
 /** `millrace dump` of hostile files: it describes them, or says why it cannot. */
 import { viewOf } from '../../src/base/bytes.ts';
-import { cleanMarkDumper } from '../../src/products/cli/dump/clean-mark-dump.ts';
+import { shutdownMarkerDumper } from '../../src/products/cli/dump/shutdown-marker-dump.ts';
 import type { Dumper } from '../../src/products/cli/dump/file-dump.ts';
 import { identityDumper } from '../../src/products/cli/dump/identity-dump.ts';
 import { openInput } from '../../src/products/cli/dump/input-file.ts';
@@ -10,7 +10,7 @@ import { slotDumper } from '../../src/products/cli/dump/slot-dump.ts';
 import { ReadOnlyFiles } from '../bits/read-only-files.ts';
 import { decodedAsync, type Target } from './target.ts';
 
-const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper, segmentDumper, manifestDumper];
+const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, shutdownMarkerDumper, segmentDumper, manifestDumper];
 const PATH = '/a file';
 
 async function dump(bytes: Uint8Array): Promise<void> {

@@ -1,4 +1,4 @@
-/** What opening a store reads first: the identity, the clean mark, and the slot files with checksums that hold. */
+/** What opening a store reads first: the identity, the shutdown marker, and the slot files with checksums that hold. */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { viewOf } from '../../src/base/bytes.ts';
@@ -10,7 +10,7 @@ import { groupFrames } from '../../src/flush/slot-frames.ts';
 import { settleFrames } from '../../src/flush/stream-frames.ts';
 import { hasLog, readIdentity } from '../../src/store/directory/identity.ts';
 import { recoveredStreams } from '../../src/store/recovery/recovered-streams.ts';
-import { parseCleanMark, CLEAN_BYTES } from '../../src/wal/clean-mark.ts';
+import { parseShutdownMarker, CLEAN_BYTES } from '../../src/wal/shutdown-marker.ts';
 import { readPieces, PIECE_HEADER_BYTES } from '../../src/wal/compressed-block.ts';
 import { recoverLane } from '../../src/wal/recovery.ts';
 import { slotFileName } from '../../src/wal/slot-files.ts';
@@ -57,7 +57,7 @@ const identity: Target = {
   },
 };
 
-const cleanMark: Target = {
+const shutdownMarker: Target = {
   name: 'clean mark',
   samples: [goldenFile('clean', 'wal/lane-000.clean')],
   fieldsOf: () => fieldsAt(0, { magic: 0, version: 4, lane: 6, storeId: 8, a: 24, b: 32, c: 40, d: 48 }, 56),
@@ -65,7 +65,7 @@ const cleanMark: Target = {
     if (bytes.length >= CLEAN_BYTES) viewOf(bytes).setBigUint64(56, xxh64(bytes.subarray(0, 56)), true);
   },
   run: (bytes) => {
-    if (bytes.length === CLEAN_BYTES) parseCleanMark(viewOf(bytes));
+    if (bytes.length === CLEAN_BYTES) parseShutdownMarker(viewOf(bytes));
   },
 };
 
@@ -147,5 +147,10 @@ async function slots(name: string, version: number, slotIndexes: readonly [numbe
 }
 
 export async function logTargets(): Promise<Target[]> {
-  return [identity, cleanMark, await slots('slot files', 1, [0, 2]), await slots('compressed slot files', 3, [0, 1])];
+  return [
+    identity,
+    shutdownMarker,
+    await slots('slot files', 1, [0, 2]),
+    await slots('compressed slot files', 3, [0, 1]),
+  ];
 }

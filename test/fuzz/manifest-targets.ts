@@ -18,7 +18,7 @@ import { commitRuns, makeStream, mergedOutput, reserveKey, sampleRun } from '../
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { goldenDisk, goldenFile, ROOT } from '../bits/golden-files.ts';
 import {
-  CLOSE_MARK_PATH,
+  CLOSE_MARKER_PATH,
   dump,
   DIRECTORY as OWN_DIRECTORY,
   openOver,

@@ -110,8 +110,8 @@ const extension: Target = {
   ],
   repair: () => undefined,
   run: (bytes) => {
-    const mark = readPublisherExtension(viewOf(bytes), 0, bytes.length);
-    if (mark !== undefined) assert.ok(Number.isSafeInteger(mark.publishingId) && mark.publishingId >= 0);
+    const tag = readPublisherExtension(viewOf(bytes), 0, bytes.length);
+    if (tag !== undefined) assert.ok(Number.isSafeInteger(tag.publishingId) && tag.publishingId >= 0);
   },
 };
 

@@ -157,7 +157,7 @@ suite('a newer format', () => {
     });
   }
 
-  test('of a clean mark costs the reading of the log, and nothing else', async (t) => {
+  test('of a shutdown marker costs the reading of the log, and nothing else', async (t) => {
     const [dir] = aged(t, {
       store: 'clean',
       file: '.clean',

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PUBLISHERS_MAX } from '../../src/limits/limits.ts';
-import type { PublisherMark } from '../../src/record/tracking-state.ts';
+import type { LastPublished } from '../../src/record/tracking-state.ts';
 import { HeldPublishers } from '../../src/publishers/held-publishers.ts';
 
 test('a publisher is asked for once, by all who wait for it, who go on in the order in which they came', async () => {
   // Who comes between the answer and those who waited for it must not overtake them.
   for (let turns = 0; turns < 8; turns += 1) {
-    const answers: ((mark: PublisherMark | undefined) => void)[] = [];
+    const answers: ((lastPublished: LastPublished | undefined) => void)[] = [];
     const held = new HeldPublishers(() => new Promise((resolve) => answers.push(resolve)));
     const order: string[] = [];
     const wait = async (name: string): Promise<void> => {

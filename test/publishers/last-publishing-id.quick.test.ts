@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import type { PublisherMark } from '../../src/coordinator/coordinator.ts';
+import type { LastPublished } from '../../src/coordinator/coordinator.ts';
 import { MillraceError } from '../../src/errors/millrace-error.ts';
 import { Publisher } from '../../src/publishers/publisher.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
@@ -11,11 +11,12 @@ before(loadChecksum);
 
 async function start() {
   const wal = await SteppedWal.open({ geometry: { slots: 2, slotBytes: 65_536 } });
-  let mark: PublisherMark | undefined;
+  let lastPublished: LastPublished | undefined;
   const references = {
     ready: () => undefined,
-    publisher: () => mark,
-    published: (_reference: string, publishingId: number, offset: number) => void (mark = { publishingId, offset }),
+    publisher: () => lastPublished,
+    published: (_reference: string, publishingId: number, offset: number) =>
+      void (lastPublished = { publishingId, offset }),
     forget: () => undefined,
   };
   const publisher = new Publisher('p', { stream: wal.stream(1), lane: () => wal.lane, references: () => references });

@@ -230,7 +230,7 @@ async function checkPublished(store: Store, answered: ReadonlyMap<string, number
     );
     assert.ok(values.length >= (answered.get(name) ?? 0), 'what was answered is there');
     const last = await stream.publisher(name).lastPublishingId();
-    assert.equal(last ?? 0, values.length, 'the mark is that of the last record in the log');
+    assert.equal(last ?? 0, values.length, 'the last id is that of the last record in the log');
   }
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
-import { RUN_MARKS_MAX, RunCounts } from '../../src/read/run-counts.ts';
+import { RUN_COUNTS_MAX, RunCounts } from '../../src/read/run-counts.ts';
 
 /** Every even offset has a record. */
 const run = { objectKey: 'a', byteOffset: 64, firstOffset: 0, nextOffset: 10_000, records: 5_000 } as FoundRun;
@@ -25,7 +25,7 @@ test('a count reads only from the nearest end or earlier answer', async () => {
 
 test('beyond the limit, the answer that was not asked for longest is counted again', async () => {
   const { reads, check } = counting();
-  for (let offset = 1; offset <= RUN_MARKS_MAX; offset += 1) await check(offset);
+  for (let offset = 1; offset <= RUN_COUNTS_MAX; offset += 1) await check(offset);
   reads.length = 0;
   for (const offset of [1, 9_999, 1, 2]) await check(offset);
   assert.deepEqual(reads, ['9999-10000', '2-3']);

@@ -46,7 +46,7 @@ test('a truncated frame holds exactly the records below the truncation, dense or
   );
 });
 
-test("a truncated frame no longer carries its publisher's mark, for that record is truncated", () => {
+test("a truncated frame no longer carries its publisher's tag, for that record is truncated", () => {
   const log = new FrameLog(10);
   log.append(['a', 'b', 'c'], { reference: 'publisher', publishingId: 9 });
   const short = truncatedFrame(log.bytes, 0, 12);

@@ -1,4 +1,4 @@
-/** Key fields and publishers' marks, held against plain concatenations of buffers. */
+/** Key fields and publishers' tags, held against plain concatenations of buffers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -51,7 +51,7 @@ test('a repeated name may end at any byte around the end of a page', () => {
   }
 });
 
-test('a mark of any length is padded with zeros, and told from that of another publisher', () => {
+test('a tag of any length is padded with zeros, and told from that of another publisher', () => {
   for (let length = 1; length <= 255; length += 1) {
     const bytes = Buffer.alloc(600, 0xff);
     const [view, reference, size] = [viewOf(bytes), Buffer.alloc(length, 'r'), publisherExtensionBytes(length)];

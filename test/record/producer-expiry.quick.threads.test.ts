@@ -40,9 +40,9 @@ for (const options of [{}, { wal: false, diskless: { interval: 1 } }] as const) 
 }
 
 test('a marker from a clock that was far ahead is set again, and forgets nobody', () => {
-  const marks = new Map([
+  const lastIds = new Map([
     [producer('1'), { publishingId: 0, offset: 0 }],
     [EXPIRY_MARKER, { publishingId: 9 * PRODUCER_AGE, offset: 0 }],
   ]);
-  assert.deepEqual(expiredProducers(marks, 2, PRODUCER_AGE), []);
+  assert.deepEqual(expiredProducers(lastIds, 2, PRODUCER_AGE), []);
 });

@@ -71,7 +71,7 @@ test('an unknown type, an entry without its reference and a value above 2^53 are
   assert.deepEqual(decodeTracking(new Uint8Array(0)), []);
 });
 
-test("a publisher's mark comes back from its extension, whose length is a multiple of 4", async () => {
+test("a publisher's tag comes back from its extension, whose length is a multiple of 4", async () => {
   await fc.assert(
     fc.property(arbitraryReference, fc.maxSafeNat(), (reference, publishingId) => {
       const referenceBytes = Buffer.from(reference);

@@ -81,8 +81,11 @@ test('a truncation leaves no consumer and no publisher beyond the end, and all o
         const expected = offset < nextOffset ? offset : nextOffset === 0 ? undefined : nextOffset - 1;
         assert.equal(state.offsets.get(reference), expected);
       }
-      for (const [reference, mark] of before.publishers) {
-        assert.deepEqual(state.publishers.get(reference), mark.offset < nextOffset ? mark : undefined);
+      for (const [reference, lastPublished] of before.publishers) {
+        assert.deepEqual(
+          state.publishers.get(reference),
+          lastPublished.offset < nextOffset ? lastPublished : undefined,
+        );
       }
       assert.ok(state.offsets.size <= before.offsets.size);
     }),

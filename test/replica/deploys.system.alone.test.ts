@@ -401,7 +401,7 @@ suite('an earlier disk', () => {
     }
   });
 
-  test('catches up without a mark, as release 0.4.0 has closed it', async (t) => {
+  test('catches up without a marker, as release 0.4.0 has closed it', async (t) => {
     const [scene, old] = await withWriter(t);
     await old.stream('last');
     await old.close();

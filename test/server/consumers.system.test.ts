@@ -6,7 +6,7 @@ import { served } from './server-fixture.ts';
 
 const CONSUMERS = '/v1/streams/s/consumers';
 
-test('an overtaken consumer is returned with a mark, and deleting it succeeds once', async (t) => {
+test('an overtaken consumer is returned with a flag, and deleting it succeeds once', async (t) => {
   const client = await served(t);
   const stream = await client.store.stream('s');
   await stream.storeOffset('late', await stream.appendMany(['a', 'b', 'c']));

@@ -33,7 +33,7 @@ test('a stream that was not opened yet can be read after the manifest takes no m
 });
 
 for (const operation of ['create', 'write', 'sync', 'rename', 'syncDirectory'] as const) {
-  test(`a mark of a clean end whose ${operation} fails holds up no closing, and nothing is lost`, async () => {
+  test(`a marker of a clean end whose ${operation} fails holds up no closing, and nothing is lost`, async () => {
     const { disk, store, open } = await reopened();
     await (await store.stream('known')).append('another');
     await store.flush();

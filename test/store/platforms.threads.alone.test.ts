@@ -44,7 +44,7 @@ for (const name of ['linux', 'darwin', 'win32'] as const) {
     assert.deepEqual([...volatile], []);
   });
 
-  test(`${name}: a store closes and reopens while its close mark is open`, async (t) => {
+  test(`${name}: a store closes and reopens while its close marker is open`, async (t) => {
     const { folder, fileSystem, open } = machine(t, name);
     await (await open()).close();
     const reader = fileSystem.openSync(folder.path('manifest', 'LAST-CLOSE'), { access: 'read' });

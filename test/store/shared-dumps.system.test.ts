@@ -161,7 +161,7 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     assert.deepEqual(listed, new Set(['committed']));
   });
 
-  test('lets a new deadline mark only the latest garbage, and the rest goes after a restart too', async (t) => {
+  test('lets a new deadline flag only the latest garbage, and the rest goes after a restart too', async (t) => {
     const { enter, plant, connect } = siteOf(t);
     const store = await enter({ compaction: false });
     await (await store.stream('s')).append('first');
@@ -171,15 +171,15 @@ suite('the grace of a store in PostgreSQL', { skip: 'missing' in found && found.
     const { streamId } = (await coordinator.findStream('s'))!;
     await coordinator.configureStream(streamId, (config) => ({ ...config, deletionDeadline: HOUR }));
     const garbage = await coordinator.listObjects({ state: 'deleting' });
-    const marked = new Set(garbage.filter(({ laterDeadline }) => laterDeadline === HOUR).map(({ key }) => key));
+    const flagged = new Set(garbage.filter(({ laterDeadline }) => laterDeadline === HOUR).map(({ key }) => key));
     assert.deepEqual(
-      [...marked],
+      [...flagged],
       garbage.slice(-1_001).map(({ key }) => key),
     );
     await coordinator.deleteStream(streamId);
 
     let isDown = true;
-    const goes = (key: string): boolean => !isDown || marked.has(key) || key < garbage[0]!.key;
+    const goes = (key: string): boolean => !isDown || flagged.has(key) || key < garbage[0]!.key;
     const objects = { delete: async (keys: string[]) => keys.filter(goes) } as unknown as ObjectStore;
     const start = (): Collector => new Collector(coordinator, objects, () => Infinity, undefined, DUMP_GRACE);
     const waiting = async (): Promise<number> => (await coordinator.stats()).objects.deleting;

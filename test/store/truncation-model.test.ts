@@ -164,11 +164,11 @@ class History {
       .publisher(name)
       .appendMany(ids.map((publishingId) => ({ publishingId, value: `${name}:${publishingId}` })));
     for (const [index, id] of ids.entries()) {
-      const mark = this.#publishers.get(name);
-      if (mark !== undefined && id <= mark.id) {
+      const lastPublished = this.#publishers.get(name);
+      if (lastPublished !== undefined && id <= lastPublished.id) {
         const answer = answers[index];
         assert.equal(answer?.duplicate, true);
-        if (answer.offset !== undefined) assert.deepEqual(mark, { id, offset: answer.offset });
+        if (answer.offset !== undefined) assert.deepEqual(lastPublished, { id, offset: answer.offset });
         continue;
       }
       const offset = this.#push(`${name}:${id}`);

@@ -220,7 +220,7 @@ test('a publisher whose last record is truncated is forgotten, one whose record 
     stream = await store.stream('a');
   }
   assert.deepEqual(await stream.publisher('cut').append(7, 'once more'), { offset: 1, duplicate: false });
-  // Offsets beyond the truncation are taken again: the mark that lay there must not come back with them.
+  // Offsets beyond the truncation are taken again: the last id that lay there must not come back with them.
   await stream.publisher('cut in memory').append(1, 'x');
   await store.close();
   store = await folder.open();

@@ -300,8 +300,8 @@ export class Moves {
   /** Of the last record of the run; now and then by a writer that does not know of the latest one. */
   async #claim({ streamId, firstOffset, nextOffset }: CommitRun, choice: number): Promise<PublisherClaim> {
     const reference = pick(REFERENCES, choice);
-    const mark = await this.#pair.ask('publisherMark', streamId, reference);
-    const previousId = choice % 5 === 0 ? 1 : mark?.publishingId;
+    const lastPublished = await this.#pair.ask('publisherMark', streamId, reference);
+    const previousId = choice % 5 === 0 ? 1 : lastPublished?.publishingId;
     const offset = choice % 17 === 0 ? nextOffset : Math.max(firstOffset, nextOffset - 1);
     return { reference, previousId, publishingId: (previousId ?? 0) + 1 + (choice % 3), offset };
   }

@@ -4,7 +4,7 @@
  */
 import type { LRUCache } from 'lru-cache';
 import { lru } from '../../base/lru.ts';
-import type { PublisherMark } from '../../coordinator/runs.ts';
+import type { LastPublished } from '../../coordinator/runs.ts';
 import type { Excerpt } from './excerpt.ts';
 import { DIGEST, type FeedRecord, type LoadedStream, type StreamRecord } from './records.ts';
 import type { Changes, Snapshot, StreamUpdate } from './snapshot.ts';
@@ -34,7 +34,7 @@ export function endOf(row: LoadedStream): string {
 export interface KnownStream {
   readonly record: LoadedStream;
   /** Some of its publishers, the latest last. */
-  readonly marks: ReadonlyMap<string, PublisherMark>;
+  readonly lastIds: ReadonlyMap<string, LastPublished>;
   /** All of them, if a commit has needed them. */
   consumers: ReadonlyMap<string, number> | undefined;
   /** Those that it is in, or is the index of. */
@@ -105,7 +105,7 @@ export class KnownStreams {
       this.#streams.set(streamId, {
         // A spread would give each row a hidden class of its own.
         record: Object.assign(rows.get(streamId) as StreamRecord, { digest: loaded.digest }),
-        marks: latestMarks(known?.marks, publishers),
+        lastIds: latestIds(known?.lastIds, publishers),
         consumers: kept !== undefined && kept.size <= KNOWN_REFERENCES_MAX ? kept : undefined,
         feeds: feedsOf(loaded),
         feedEnd: 0,
@@ -138,12 +138,12 @@ export class KnownStreams {
   }
 }
 
-function rowsOf({ record, marks, consumers, feeds }: KnownStream): number {
+function rowsOf({ record, lastIds, consumers, feeds }: KnownStream): number {
   const characters = record.name.length + (record.config.metadata?.length ?? 0);
-  return 1 + marks.size + (consumers?.size ?? 0) + feeds.length + Math.floor(characters / CHARACTERS_PER_ROW);
+  return 1 + lastIds.size + (consumers?.size ?? 0) + feeds.length + Math.floor(characters / CHARACTERS_PER_ROW);
 }
 
-function latestMarks(known: KnownStream['marks'] | undefined, seen: KnownStream['marks']): KnownStream['marks'] {
+function latestIds(known: KnownStream['lastIds'] | undefined, seen: KnownStream['lastIds']): KnownStream['lastIds'] {
   if (seen.size === 0) return known ?? seen;
   const earlier = [...(known ?? [])].filter(([reference]) => !seen.has(reference));
   return new Map([...earlier, ...seen].slice(-KNOWN_REFERENCES_MAX));

@@ -17,8 +17,8 @@ import {
   summed,
   surveyOf,
 } from '../../coordinator/garbage-survey.ts';
-import { type CutStamp, type JobDescription, PACKED_MARK, type StreamRange } from '../../coordinator/job.ts';
-import { describeDeadline, MARK_BASE, MARKS_FROM } from '../../coordinator/object-deadline.ts';
+import { type CutStamp, type JobDescription, PACKED_FLAG, type StreamRange } from '../../coordinator/job.ts';
+import { describeDeadline, DEADLINE_FLAG_BASE, DEADLINE_FLAGS_FROM } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
 import { timeOf } from './keep-time.ts';
 import type { Database } from './database.ts';
@@ -39,7 +39,7 @@ export async function listObjects(database: Database, filter: ObjectFilter): Pro
   const { objects, job_inputs } = database.tables;
   const text = `
     SELECT object.*, job_id FROM ${objects} AS object LEFT JOIN ${job_inputs} ON object_number = number
-    WHERE state = $1 AND generation % ${PACKED_MARK} <= $2::bigint AND bytes <= $3 AND committed_at <= $4 AND key > $5
+    WHERE state = $1 AND generation % ${PACKED_FLAG} <= $2::bigint AND bytes <= $3 AND committed_at <= $4 AND key > $5
       ${filter.unclaimed === true ? 'AND job_id IS NULL' : ''}
     ORDER BY number LIMIT $6`;
   const { state = 'committed', maxGeneration = FAR, maxBytes = FAR, committedBefore = FAR, after = '' } = filter;
@@ -199,12 +199,13 @@ export async function objectsToDelete(
 /** An owner reads only the rows that may shorten a grace. */
 export function surveyGarbage(database: Database, abandonedAge: number, keptBelow: number): Promise<GarbageSurvey> {
   const isKept = `number < ${most(keptBelow)}`;
-  const timeLeft = `rewrite_by - CASE WHEN rewrite_by > ${MARKS_FROM} THEN ${MARK_BASE} ELSE state_at END`;
+  const timeLeft = `rewrite_by - CASE WHEN rewrite_by > ${DEADLINE_FLAGS_FROM}
+    THEN ${DEADLINE_FLAG_BASE} ELSE state_at END`;
   const text = (within: Within): string => `
     SELECT number / ${BLOCK} AS block, ${isKept} AS "isKept",
       CASE WHEN committed_at = 0 AND NOT ${isKept} THEN key END AS abandoned,
       sum(bytes)::bigint AS bytes, min(state_at) AS "stateAt",
-      min(rewrite_by) FILTER (WHERE rewrite_by <= ${MARKS_FROM}) AS "rewriteBy",
+      min(rewrite_by) FILTER (WHERE rewrite_by <= ${DEADLINE_FLAGS_FROM}) AS "rewriteBy",
       min(${timeLeft}) AS "timeLeft", (min(ARRAY[${timeLeft}, number]))[2] AS strictest
     FROM ${database.tables.objects} WHERE state = 'deleting' AND ${within('number')}
       ${keptBelow === 0 ? 'AND (committed_at = 0 OR rewrite_by IS NOT NULL)' : ''}

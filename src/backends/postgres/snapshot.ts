@@ -92,8 +92,8 @@ function* publishersOf(streams: readonly StreamRow[]): Sliced<Rows> {
   for (const { streamId, publishers } of streams.filter((stream) => stream.publishers.size > 0)) {
     yield ROW_WORK * publishers.size;
     for (const [reference, { publishingId, offset }] of publishers) {
-      const mark = { publishing_id: publishingId, marked_offset: offset };
-      const record: PublisherRecord = { stream_id: streamId, reference, ...mark };
+      const columns = { publishing_id: publishingId, marked_offset: offset };
+      const record: PublisherRecord = { stream_id: streamId, reference, ...columns };
       rows.set(`${streamId}:${reference}`, record);
     }
   }

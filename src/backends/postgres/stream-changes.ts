@@ -5,9 +5,9 @@ import type { Decision } from '../../coordinator/commands/decision.ts';
 import { deleteEmptied } from '../../coordinator/commands/emptied-streams.ts';
 import { configureStream, deleteStream, truncateStream } from '../../coordinator/commands/stream-commands.ts';
 import type { Truncation } from '../../coordinator/coordinator.ts';
-import { describeDeadline, MARKS_FROM } from '../../coordinator/object-deadline.ts';
+import { describeDeadline, DEADLINE_FLAGS_FROM } from '../../coordinator/object-deadline.ts';
 import { type Created, type NewStream, NewStreams } from '../../coordinator/commands/create-streams.ts';
-import { markFor } from '../../coordinator/state/later-deadline.ts';
+import { deadlineFlagFor } from '../../coordinator/state/later-deadline.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { change } from './change.ts';
 import type { Database } from './database.ts';
@@ -18,7 +18,7 @@ import { loadTail } from './stream-places.ts';
 import { streamFact } from './stream-queries.ts';
 
 /** One would do, but a store with little garbage then equals one in any other coordinator. */
-const GARBAGE_MARKED = 1_000;
+const GARBAGE_FLAGGED = 1_000;
 
 /** One answer for each. `alsoWrite` runs in the same transaction, if a stream is created. */
 export async function makeStreams(
@@ -73,8 +73,8 @@ export function configure(
       await loader.lockStreams([streamId]);
       const { state } = loader.excerpt;
       decision = configureStream(state, streamId, configOf);
-      const mark = markFor(state.stream(streamId), decision.answer.config);
-      if (mark !== undefined) await lockObjectsToMark(loader, mark);
+      const flag = deadlineFlagFor(state.stream(streamId), decision.answer.config);
+      if (flag !== undefined) await lockObjectsToFlag(loader, flag);
     },
     () => decision,
     database.priorityOf(streamId),
@@ -86,19 +86,19 @@ export function configure(
 }
 
 /**
- * Of the garbage, which may be that of days, only the latest is marked. A mark shortens the grace of all older objects
+ * Of the garbage, which may be that of days, only the latest is flagged. A flag shortens the grace of all older objects
  * too; see `shortenedGrace`.
  */
-async function lockObjectsToMark(loader: Loader, mark: number): Promise<void> {
+async function lockObjectsToFlag(loader: Loader, flag: number): Promise<void> {
   const { objects } = loader.tables;
   const isLooser = `(rewrite_by IS NULL OR rewrite_by > $1
-    OR rewrite_by BETWEEN (SELECT ${timeOf(loader.tables)}) + $2::bigint AND ${MARKS_FROM})`;
+    OR rewrite_by BETWEEN (SELECT ${timeOf(loader.tables)}) + $2::bigint AND ${DEADLINE_FLAGS_FROM})`;
   const text = `SELECT number FROM ${objects} WHERE state = 'committed' AND ${isLooser}
     UNION ALL SELECT number FROM ${objects} WHERE state = 'deleting' AND ${isLooser} AND state_at >= coalesce((
       SELECT state_at FROM ${objects} WHERE state = 'deleting' AND committed_at > 0
-      ORDER BY state_at DESC OFFSET ${GARBAGE_MARKED} LIMIT 1
+      ORDER BY state_at DESC OFFSET ${GARBAGE_FLAGGED} LIMIT 1
     ), 0)`;
-  const values = [mark, describeDeadline(mark).laterDeadline];
+  const values = [flag, describeDeadline(flag).laterDeadline];
   await loader.lockObjects((await loader.session.rows<{ number: number }>(text, values)).map(({ number }) => number));
 }
 

@@ -16,7 +16,7 @@ export interface Bystander {
 /** After recovery, and before anything else changes the store. */
 export async function bystanderOf(source: ReplicaSource): Promise<Bystander | undefined> {
   const [{ gate, ledger, wal }, { timers }, progress] = [source, source.environment, new Progress(source)];
-  // A mark that cannot be read says as much as a stale one.
+  // A marker that cannot be read says as much as a stale one.
   await Promise.allSettled([progress.resume(false)]);
   if (progress.hasUnsentEdits) return undefined;
   const look = (): void => void progress.record();

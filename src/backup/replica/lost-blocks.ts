@@ -10,7 +10,7 @@ import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { Damage } from '../../wal/log-walk.ts';
 import { descriptorOf } from '../backup-target.ts';
 import { forgetPoints, Lineage } from '../lineage.ts';
-import { readSentMark, writeSentMark } from '../sent-mark.ts';
+import { readSentMarker, writeSentMarker } from '../sent-marker.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
 
 /** Records a loss also without a `replica`, because later appends and flushes hide it. `blocks`: as in `Position`. */
@@ -20,12 +20,12 @@ export async function checkSentBlocks(
   replica: ReplicaSettings | undefined,
   { blocks, damages }: { readonly blocks: number; readonly damages: readonly Damage[] },
 ): Promise<void> {
-  const mark = attempt(() => readSentMark(fileSystem, root));
-  if (mark === undefined) return;
-  // The mark counts all lanes together, so with several, a block that a salvage skipped may only seem to be sent.
-  if (!(blocks < mark.blocks || damages.some(({ blockSequence }) => blockSequence < mark.blocks))) return;
+  const marker = attempt(() => readSentMarker(fileSystem, root));
+  if (marker === undefined) return;
+  // The marker counts all lanes together, so with several, a block that a salvage skipped may only seem to be sent.
+  if (!(blocks < marker.blocks || damages.some(({ blockSequence }) => blockSequence < marker.blocks))) return;
   await forgetPoints(fileSystem, root);
-  await writeSentMark(fileSystem, root, { ...mark, manifest: '', blocks: 0, hasLost: true });
+  await writeSentMarker(fileSystem, root, { ...marker, manifest: '', blocks: 0, hasLost: true });
   const target = replica && descriptorOf(replica.target);
   if (target !== undefined && new Lineage(fileSystem, root, target).isOfTarget) throw lostBlocks(root, target);
 }

@@ -8,7 +8,7 @@ import { isMillraceError } from '../../errors/millrace-error.ts';
 import { capture, type Captured } from '../capture.ts';
 import { Lineage } from '../lineage.ts';
 import { recoverPoint } from '../point-recovery.ts';
-import { blocksOf, isAt, type Position, readSentMark, type SentMark } from '../sent-mark.ts';
+import { blocksOf, isAt, type Position, readSentMarker, type SentMarker } from '../sent-marker.ts';
 import type { StoreEnvironment } from '../../store/config/environment.ts';
 import { hasLog, readIdentity } from '../../store/directory/identity.ts';
 import { storePaths } from '../../store/directory/paths.ts';
@@ -27,8 +27,8 @@ export async function hasOwnChanges(
     unlessCorruptWal,
   );
   if (found === undefined) return true;
-  const [position, mark] = [positionOf(found), readSentMark(fileSystem, root)];
-  if (mark !== undefined && isAt(mark, position) && (await isInHistory(place, mark, latest))) return false;
+  const [position, marker] = [positionOf(found), readSentMarker(fileSystem, root)];
+  if (marker !== undefined && isAt(marker, position) && (await isInHistory(place, marker, latest))) return false;
   return !isAt(await lastSent(place, new Lineage(fileSystem, root, place.descriptor)), position);
 }
 
@@ -52,15 +52,17 @@ function positionOf({ revised, state, lanes }: Captured): Position {
 }
 
 /** A marked point was confirmed, so all later ones descend from it, unless the target has begun anew. */
-async function isInHistory(place: BackupPlace, mark: SentMark, latest: PointHead): Promise<boolean> {
-  if (mark.point === undefined) return true;
-  const head = await readHead(place, mark.number).catch(unlessPruned);
-  if (head !== undefined) return head.point === mark.point;
-  return mark.history !== undefined && mark.history === (await readTerms(place)).history && mark.number < latest.number;
+async function isInHistory(place: BackupPlace, marker: SentMarker, latest: PointHead): Promise<boolean> {
+  if (marker.point === undefined) return true;
+  const head = await readHead(place, marker.number).catch(unlessPruned);
+  if (head !== undefined) return head.point === marker.point;
+  return (
+    marker.history !== undefined && marker.history === (await readTerms(place)).history && marker.number < latest.number
+  );
 }
 
 /**
- * Without a mark, as after release 0.4.0: the position of the directory's last point, if another descends from it.
+ * Without a marker, as after release 0.4.0: the position of the directory's last point, if another descends from it.
  * A point does not tell how many blocks its unflushed frames were, so this matches only where it had none.
  */
 async function lastSent(place: BackupPlace, lineage: Lineage): Promise<Position | undefined> {

@@ -1,5 +1,5 @@
 /** How much of a store its replica has. The directory keeps that in `SENT`, for the next opening. */
-import { isAt, markBehind, readSentMark, type SentMark, writeSentMark } from '../sent-mark.ts';
+import { isAt, markBehind, readSentMarker, type SentMarker, writeSentMarker } from '../sent-marker.ts';
 import { editsOf, identityOf, type ReplicaSource, revisionOf, type Standing, standingOf } from './source.ts';
 import type { PointHead } from './tenure.ts';
 
@@ -9,8 +9,8 @@ export const LOOK_INTERVAL = 100;
 export class Progress {
   readonly #source: ReplicaSource;
   /** The store as it was when the target last had all of it. */
-  #sent: (Standing & { readonly mark: SentMark }) | undefined;
-  #written: SentMark | undefined;
+  #sent: (Standing & { readonly marker: SentMarker }) | undefined;
+  #written: SentMarker | undefined;
 
   constructor(source: ReplicaSource) {
     this.#source = source;
@@ -18,7 +18,7 @@ export class Progress {
 
   /** The checksum of the point that has all edits up to the last that was sent. */
   get point(): string | undefined {
-    return this.#sent?.mark.point;
+    return this.#sent?.marker.point;
   }
 
   get hasUnsentEdits(): boolean {
@@ -30,26 +30,26 @@ export class Progress {
     return this.#sent?.revision === revisionOf(this.#source);
   }
 
-  /** Before the first change: goes on from the mark, if the directory has not moved since. */
+  /** Before the first change: goes on from the marker, if the directory has not moved since. */
   async resume(isNew: boolean): Promise<void> {
     const { environment, paths, ledger } = this.#source;
     const standing = await ledger.read((state) => standingOf(this.#source, state));
-    const mark = (this.#written = readSentMark(environment.fileSystem, paths.root));
+    const marker = (this.#written = readSentMarker(environment.fileSystem, paths.root));
     if (isNew) await this.sent(standing);
-    else if (mark !== undefined && isAt(mark, standing.position)) this.#sent = { ...standing, mark };
+    else if (marker !== undefined && isAt(marker, standing.position)) this.#sent = { ...standing, marker };
   }
 
   /** A point is confirmed. */
   sent({ revision, edits, position }: Standing, head?: PointHead, history?: string): Promise<void> {
     const writer = identityOf(this.#source.environment, this.#source.paths.root);
-    const mark = { ...position, history, number: head?.number ?? 0, point: head?.point, writer };
-    this.#sent = { revision, edits, position, mark };
+    const marker = { ...position, history, number: head?.number ?? 0, point: head?.point, writer };
+    this.#sent = { revision, edits, position, marker };
     return this.record();
   }
 
   /** Another writer has gone on. */
   fellBehind(): void {
-    this.#sent &&= { ...this.#sent, mark: { ...this.#sent.mark, isBehind: true } };
+    this.#sent &&= { ...this.#sent, marker: { ...this.#sent.marker, isBehind: true } };
     void markBehind(this.#source.environment.fileSystem, this.#source.paths.root, this.#written);
   }
 
@@ -58,16 +58,16 @@ export class Progress {
     this.#sent = undefined;
   }
 
-  /** Moves the mark past upkeep. Never rejects: without it, the directory only seems to have changes of its own. */
+  /** Moves the marker past upkeep. Never rejects: without it, the directory only seems to have changes of its own. */
   async record(): Promise<void> {
     const { environment, paths, ledger } = this.#source;
     if (this.#sent === undefined) return;
-    if (this.#sent.mark.manifest !== String(ledger.revised) && !this.hasUnsentEdits)
-      this.#sent = { ...this.#sent, mark: { ...this.#sent.mark, manifest: String(ledger.revised) } };
-    if (this.#sent.mark === this.#written) return;
-    this.#written = this.#sent.mark;
+    if (this.#sent.marker.manifest !== String(ledger.revised) && !this.hasUnsentEdits)
+      this.#sent = { ...this.#sent, marker: { ...this.#sent.marker, manifest: String(ledger.revised) } };
+    if (this.#sent.marker === this.#written) return;
+    this.#written = this.#sent.marker;
     try {
-      await writeSentMark(environment.fileSystem, paths.root, this.#written);
+      await writeSentMarker(environment.fileSystem, paths.root, this.#written);
     } catch {
       // As on a full disk.
     }

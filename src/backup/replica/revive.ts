@@ -11,7 +11,7 @@ import { warn } from '../../errors/warnings.ts';
 import { Lineage } from '../lineage.ts';
 import { readPoint } from '../read-point.ts';
 import { restoreSuccessor } from '../restore.ts';
-import { markBehind, readSentMark } from '../sent-mark.ts';
+import { markBehind, readSentMarker } from '../sent-marker.ts';
 import type { StoreEnvironment } from '../../store/config/environment.ts';
 import type { Settings } from '../../store/config/options.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
@@ -57,18 +57,18 @@ export async function revive(revival: Revival): Promise<Revived> {
   const sight = wasMissing
     ? await lookAgain(await target.open(isBeside), tenure, undefined)
     : await glance(revival, lineage);
-  const mark = wasMissing ? undefined : readSentMark(environment.fileSystem, root);
+  const marker = wasMissing ? undefined : readSentMarker(environment.fileSystem, root);
   const mayLack = sight ? sight.latest !== undefined && !lineage.has(sight.latest.point) : lineage.isOfTarget;
-  if (mark?.hasLost && mayLack) throw lostBlocks(root, target.descriptor);
-  if (mark?.isRewound && mayLack) {
+  if (marker?.hasLost && mayLack) throw lostBlocks(root, target.descriptor);
+  if (marker?.isRewound && mayLack) {
     throw new MillraceError(
       'ERR_MILLRACE_NOT_OWNER',
-      `${root} was restored to the earlier point ${mark.number}, so it cannot continue its replica: give it a new, ` +
+      `${root} was restored to the earlier point ${marker.number}, so it cannot continue its replica: give it a new, ` +
         `empty target in place of ${nameOf(target.descriptor)}`,
       { details: { directory: root } },
     );
   }
-  if (sight === undefined) return { wasMissing, isBehind: mark?.isBehind };
+  if (sight === undefined) return { wasMissing, isBehind: marker?.isBehind };
   return catchUp(revival, lineage, wasMissing, sight).catch((error: unknown) => {
     // An outage keeps out only a store that is missing, or known to be behind.
     const isCurrent =
@@ -109,10 +109,10 @@ async function catchUp(revival: Revival, lineage: Lineage, wasMissing: boolean, 
 }
 
 export function originOf(environment: StoreEnvironment, root: string): Origin {
-  const mark = readSentMark(environment.fileSystem, root);
-  if (mark === undefined) return 'written';
-  if (mark.writer === undefined) return 'restored';
-  return agree(mark.writer, identityOf(environment, root)) ? 'written' : 'copied';
+  const marker = readSentMarker(environment.fileSystem, root);
+  if (marker === undefined) return 'written';
+  if (marker.writer === undefined) return 'restored';
+  return agree(marker.writer, identityOf(environment, root)) ? 'written' : 'copied';
 }
 
 /** For an existing store, which opens unless the target is somebody else's. Its first attempt reports other faults. */
@@ -120,13 +120,13 @@ async function glance({ environment, root, target, tenure }: Revival, lineage: L
   const { fileSystem, timers } = environment;
   const within = async <T>(work: Promise<T>, time: number): Promise<T | undefined> =>
     (await finishesWithin(work, time, timers, { keepAlive: true }).catch(unlessForeign)) ? work : undefined;
-  const [storeId, mark] = [readIdentity(fileSystem, root), readSentMark(fileSystem, root)];
+  const [storeId, marker] = [readIdentity(fileSystem, root), readSentMarker(fileSystem, root)];
   // With a target that is always slow, a store that is behind would otherwise never catch up.
-  const patience = mark?.isBehind ? LISTING_PATIENCE : ANSWER_PATIENCE;
+  const patience = marker?.isBehind ? LISTING_PATIENCE : ANSWER_PATIENCE;
   const terms = await within(target.open(!lineage.isOfTarget).then(readTerms), patience);
-  const sight = terms && (await within(sightOf(target, tenure, terms, mark?.number), LISTING_PATIENCE));
+  const sight = terms && (await within(sightOf(target, tenure, terms, marker?.number), LISTING_PATIENCE));
   // A new store that has had no edit makes way for the one that was first.
-  if (storeId && sight?.latest && !bytesEqual(sight.latest.storeId, storeId) && mark?.number !== 0)
+  if (storeId && sight?.latest && !bytesEqual(sight.latest.storeId, storeId) && marker?.number !== 0)
     throw ofOtherStore(target, sight.latest);
   return sight;
 }

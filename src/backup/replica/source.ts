@@ -12,7 +12,7 @@ import { keyOf, type State } from '../../coordinator/state/state.ts';
 import type { ManifestExtent, WritingLedger } from '../../coordinator/writing-ledger.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
-import { blocksOf, type Position } from '../sent-mark.ts';
+import { blocksOf, type Position } from '../sent-marker.ts';
 import type { StoreEnvironment } from '../../store/config/environment.ts';
 import { STORE_FILE } from '../../store/directory/identity.ts';
 import type { StorePaths } from '../../store/directory/paths.ts';

@@ -1,8 +1,8 @@
 /**
  * An object's `generation`: how often its data was merged, plus a base that says what key compaction left in it. The
- * coordinator keeps it together with the mark of a packed object.
+ * coordinator keeps it together with the flag of a packed object.
  */
-import { PACKED_MARK, plainGeneration } from '../../coordinator/job.ts';
+import { PACKED_FLAG, plainGeneration } from '../../coordinator/job.ts';
 
 type Stored = Readonly<{ generation: number }>;
 export const COMPACTED_GENERATION = 256;
@@ -20,7 +20,7 @@ export function keepsTombstones(object: Stored): boolean {
 
 /** Whether each chunk in the object is packed or was found not to shrink, apart from those of hidden streams. */
 export function isPacked({ generation }: Stored): boolean {
-  return generation >= PACKED_MARK;
+  return generation >= PACKED_FLAG;
 }
 
 /** How often an object's data was merged, since its key compaction if it had one. */
@@ -37,7 +37,7 @@ export function jointGeneration(left: number, right: number): number {
   return Math.min(left - mergesOf(left), right - mergesOf(right)) + Math.max(mergesOf(left), mergesOf(right));
 }
 
-/** The generation, with any mark, of an output that turns out to keep tombstones. */
+/** The generation, with any flag, of an output that turns out to keep tombstones. */
 export function withTombstones(generation: number): number {
   const plain = plainGeneration(generation);
   return generation - plain + jointGeneration(plain, compactedGeneration(0, true));

@@ -2,7 +2,7 @@
 import { required } from '../../base/assert.ts';
 import { atOnce, type Sliced } from '../../base/slices.ts';
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
-import { type Job, type JobStream, PACKED_MARK, plainGeneration } from '../../coordinator/job.ts';
+import { type Job, type JobStream, PACKED_FLAG, plainGeneration } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unpackedForm } from '../../record/chunk-form.ts';
 import { isHiddenName } from '../../record/feed-definition.ts';
@@ -77,8 +77,8 @@ export function* planLayout(
   const outputs = [...runs.keys()].flatMap((index) => {
     const contents = runs[index];
     if (contents === undefined) return [];
-    const mark = contents.some(({ compression }) => compression === 'zstd') ? PACKED_MARK : 0;
-    return [{ generation: (generations[index] ?? 0) + mark, runs: contents }];
+    const flag = contents.some(({ compression }) => compression === 'zstd') ? PACKED_FLAG : 0;
+    return [{ generation: (generations[index] ?? 0) + flag, runs: contents }];
   });
   const completeTo = streams[0]?.parents.findLast(({ keys }) => keys === 'complete')?.run.endOffset ?? 0;
   const heldFrom = streams[0]?.parents.find(({ period }) => period !== undefined)?.run.firstOffset;

@@ -19,7 +19,7 @@ interface ClassOutputs {
 
 export class OutputAssigner {
   readonly #maxBytes: number;
-  /** By class, for the streams that are not packed and for those that are: an object is marked as a whole. */
+  /** By class, for the streams that are not packed and for those that are: an object is flagged as a whole. */
   readonly #sides: readonly Map<string, ClassOutputs>[];
   readonly #packs: boolean;
   #outputs = 0;

@@ -5,7 +5,7 @@ import type { StreamParts } from './stream-parts.ts';
 export interface ObjectFacts {
   readonly key: string;
   readonly bytes: number;
-  /** Without the mark of a packed object. */
+  /** Without the flag of a packed object. */
   readonly generation: number;
   readonly isPacked: boolean;
   /** It is not packed, and holds a stream with the compression `zstd`. */

@@ -10,7 +10,7 @@ import { checkContent, checkInteger } from './checks.ts';
 import { conflict, decide, type Decision } from './decision.ts';
 import { CommitJournals } from './journal-writer.ts';
 import { checkLane, checkReserved, checkSameContent, copySlot } from './object-commands.ts';
-import { PublisherMarks } from './publisher-marks.ts';
+import { LastIds } from './last-ids.ts';
 import { checkTruncation } from './stream-commands.ts';
 
 const GENERATION_MAX = 2 ** 16 - 1;
@@ -95,7 +95,7 @@ export function* replayedAnswer(commit: ObjectCommit, offsets: readonly number[]
 interface StreamPlace {
   readonly row: StreamRow;
   /** Of streams that a run names publishers of. */
-  publishers: PublisherMarks | undefined;
+  publishers: LastIds | undefined;
   next: number;
   epoch: number;
 }
@@ -151,7 +151,7 @@ export class Watermarks {
   accepts({ streamId, publishers }: CommitRun): boolean {
     const stream = publishers === undefined ? undefined : this.#find(streamId);
     if (publishers === undefined || stream === undefined) return true;
-    return (stream.publishers ??= new PublisherMarks(stream.row)).accepts(publishers);
+    return (stream.publishers ??= new LastIds(stream.row)).accepts(publishers);
   }
 
   /** Returns the run with its final offsets. `isRefused`: it only adds dead bytes. */

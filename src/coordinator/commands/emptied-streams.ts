@@ -1,6 +1,6 @@
 /** Which streams `retention.deleteWhenEmpty` ends. The rule reads only the state, so a crash forgets none of them. */
 import { mapped, type Sliced } from '../../base/slices.ts';
-import { TOPIC_MARK_KEY } from '../../record/stream-config.ts';
+import { TOPIC_LABEL_KEY } from '../../record/stream-config.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
@@ -8,7 +8,7 @@ import { buildIndex } from '../state/stream-index.ts';
 import type { Decision } from './decision.ts';
 
 /** In the metadata of a Kafka partition. Its topic would break without it, so it stays. */
-const PARTITION_TEXT: string = `"${TOPIC_MARK_KEY}":{`;
+const PARTITION_TEXT: string = `"${TOPIC_LABEL_KEY}":{`;
 
 export function* emptiedStreams(state: State, now: number): Sliced<number[]> {
   const index = yield* buildIndex(state, endOf, ({ retention }) => retention.deleteWhenEmpty === true);

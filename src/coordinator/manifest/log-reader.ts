@@ -99,7 +99,7 @@ export class LogReplay {
       }
       this.#lastBlock = this.#end.position;
       this.#end = block.end;
-      this.#holdAgainstMark();
+      this.#holdAgainstMarker();
     }
     const { sequence, position } = this.#end;
     const later = await findLaterBlock(window, this.#identity, this.#end);
@@ -110,8 +110,8 @@ export class LogReplay {
     this.#tornBytes = Math.max(0, window.size - position);
   }
 
-  /** Blocks are a chain: with the same one at the mark, all in front of it are the same. */
-  #holdAgainstMark(): void {
+  /** Blocks are a chain: with the same one at the marker, all in front of it are the same. */
+  #holdAgainstMarker(): void {
     const { sequence, position, previous } = this.#end;
     if (this.#reached?.sequence !== sequence) return;
     if (this.#reached.position === position && this.#reached.previous === previous) return;

@@ -15,13 +15,13 @@ import type { StateEvent } from '../state/event.ts';
 import { State } from '../state/state.ts';
 import { readCurrentBlock } from './block-reader.ts';
 import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts';
-import { readCloseMark } from './close-mark.ts';
+import { readCloseMarker } from './close-marker.ts';
 import { corrupt, readFailure } from './failures.ts';
 import { FileWindow } from './file-window.ts';
 import {
   BLOCK_KIND,
   blockBytes,
-  CLOSE_MARK_NAME,
+  CLOSE_MARKER_NAME,
   CURRENT_NAME,
   manifestFileName,
   parseManifestFileName,
@@ -116,12 +116,12 @@ async function loadGeneration(
   );
   if (end.previous !== previous) throw corrupt(snapshotPath, 0, 'it is not the snapshot that CURRENT names');
   // Before the log: a store that is closed meanwhile has reached further by then.
-  const mark = await readCloseMark(place, fileNumber);
+  const marker = await readCloseMarker(place, fileNumber);
   const logPath = join(directory, manifestFileName(fileNumber, 'log'));
   const logHandle = await fileSystem.open(logPath, { access, isHandedOver: true });
   try {
     const start = { ...end, sequence: 0, position: 0 };
-    const replay = new LogReplay(logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), start, state, mark);
+    const replay = new LogReplay(logHandle, identityOf(place, BLOCK_KIND.log, fileNumber), start, state, marker);
     await replay.advance(limit);
     // The opening block was durable before CURRENT named the log.
     if (replay.end.sequence === 0) throw corrupt(logHandle.path, 0, 'the opening block is invalid');
@@ -284,8 +284,8 @@ export async function removeOthers({ fileSystem, directory }: ManifestPlace, fil
     const temporary = name.endsWith(TEMPORARY_SUFFIX);
     const plain = temporary ? name.slice(0, -TEMPORARY_SUFFIX.length) : name;
     const parsed = parseManifestFileName(plain);
-    const single = plain === CURRENT_NAME || (plain === CLOSE_MARK_NAME && fileNumber > 0);
-    const ours = parsed !== undefined || plain === CURRENT_NAME || plain === CLOSE_MARK_NAME;
+    const single = plain === CURRENT_NAME || (plain === CLOSE_MARKER_NAME && fileNumber > 0);
+    const ours = parsed !== undefined || plain === CURRENT_NAME || plain === CLOSE_MARKER_NAME;
     const kept = !temporary && (single || parsed?.fileNumber === fileNumber);
     if (ours && !kept) await changeFile(fileSystem, { type: 'remove', path: join(directory, name) });
   }

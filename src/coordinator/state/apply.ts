@@ -4,13 +4,13 @@ import { atOnce, type Sliced, visit } from '../../base/slices.ts';
 import type { FlushedSlot, Truncation } from '../coordinator.ts';
 import { applyJobCommitted } from './apply-job.ts';
 import type { StateEvent } from './event.ts';
-import { markFor, markObjects } from './later-deadline.ts';
+import { deadlineFlagFor, flagObjects } from './later-deadline.ts';
 import { countObject, endJob, markCommitted, moveObject, settleObject } from './object-changes.ts';
 import { addPendingTrim, applyPendingTrims } from './pending-trims.ts';
 import { ANSWER_DELETED, ANSWER_REFUSED, newObjectRow } from './rows.ts';
 import { addRun } from './run-links.ts';
 import type { State } from './state.ts';
-import { dropTruncatedDates, markPublishers, storeOffsets } from './references.ts';
+import { dropTruncatedDates, setLastIds, storeOffsets } from './references.ts';
 import { noteReconfigured } from './reconfigured.ts';
 import { reindex } from './stream-index.ts';
 import { appendRun, dropRuns, trimRuns, truncateRuns, wantObjectRewrite } from './stream-runs.ts';
@@ -33,7 +33,7 @@ const CHANGES: { readonly [Type in SmallType]: (state: State, event: EventOf<Typ
   batchesJudged: keepBatchAnswers,
   feedJournaled: (state, event) => state.feeds.append(event.indexId, event),
   offsetsStored: storeOffsets,
-  publishersMarked: (state, event) => markPublishers(state.stream(event.streamId), event),
+  publishersMarked: (state, event) => setLastIds(state.stream(event.streamId), event),
   objectsAbandoned: abandonObjects,
   objectsGone: forgetBytes,
   laneAdvanced: (state, { wal }) => advanceLane(state, wal),
@@ -65,8 +65,8 @@ export function applySmall(state: State, event: SmallEvent): number {
     state.edits += 1;
     reindex(state, event.streamId);
   }
-  const marking = event.type === 'streamConfigured' ? state.byState.committed.size / 64 : 0;
-  return 3 + runsBefore - state.runs.count + marking;
+  const flagging = event.type === 'streamConfigured' ? state.byState.committed.size / 64 : 0;
+  return 3 + runsBefore - state.runs.count + flagging;
 }
 
 /** Sets the time of the events that follow. */
@@ -83,8 +83,8 @@ function createStream(state: State, { streamId, name, config }: EventOf<'streamC
 
 function configureStream(state: State, { streamId, config }: EventOf<'streamConfigured'>): void {
   const stream = state.stream(streamId);
-  const mark = markFor(stream, config);
-  if (mark !== undefined) markObjects(state, mark);
+  const flag = deadlineFlagFor(stream, config);
+  if (flag !== undefined) flagObjects(state, flag);
   state.setConfig(stream, config);
 }
 

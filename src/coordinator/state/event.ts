@@ -2,7 +2,7 @@
  * What happened, as the manifest log keeps it. An event names results, never intentions: applying it needs no clock, no
  * randomness and no judgement, and two readers that apply the same events hold the same state.
  */
-import type { CommitRun, FlushedSlot, PublisherMark, Truncation } from '../coordinator.ts';
+import type { CommitRun, FlushedSlot, LastPublished, Truncation } from '../coordinator.ts';
 import type { JobKind, StreamRange } from '../job.ts';
 import type { FeedPage } from '../../record/feed-page.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -91,7 +91,7 @@ export interface OffsetsStored {
   readonly removed: readonly string[];
 }
 
-export interface MarkedPublisher extends PublisherMark {
+export interface PublisherLastId extends LastPublished {
   readonly reference: string;
 }
 
@@ -99,7 +99,7 @@ export interface MarkedPublisher extends PublisherMark {
 export interface PublishersMarked {
   readonly type: 'publishersMarked';
   readonly streamId: number;
-  readonly marks: readonly MarkedPublisher[];
+  readonly marks: readonly PublisherLastId[];
   readonly forgotten: readonly string[];
 }
 

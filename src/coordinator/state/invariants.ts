@@ -10,8 +10,8 @@ import { NO_ROW, RUN } from './run-table.ts';
 import type { State } from './state.ts';
 
 /** A set of rows outside the heap. */
-interface RowMarks {
-  readonly marks: Uint8Array;
+interface SeenRows {
+  readonly seen: Uint8Array;
   size: number;
 }
 
@@ -22,7 +22,7 @@ export function violations(state: State): string[] {
 
 export function* violationsSliced(state: State): Sliced<string[]> {
   const found: string[] = [];
-  const inStreams: RowMarks = { marks: new Uint8Array(state.runs.limit), size: 0 };
+  const inStreams: SeenRows = { seen: new Uint8Array(state.runs.limit), size: 0 };
   for (const stream of state.streams.values()) yield* checkStream(state, stream, inStreams, found);
   for (const feed of state.feeds.values()) yield* checkFeed(state, feed, found);
   let inObjects = 0;
@@ -45,7 +45,7 @@ export function* violationsSliced(state: State): Sliced<string[]> {
 }
 
 /** Live runs tile [log start, high watermark): the first one may begin below the log start, or be held for tracking. */
-function* checkStream(state: State, stream: StreamRow, inStreams: RowMarks, found: string[]): Sliced<void> {
+function* checkStream(state: State, stream: StreamRow, inStreams: SeenRows, found: string[]): Sliced<void> {
   const { runs } = state;
   const where = `stream ${stream.streamId}`;
   if (stream.firstOffset > stream.nextOffset) found.push(`${where}: the log start is above the high watermark`);
@@ -58,16 +58,16 @@ function* checkStream(state: State, stream: StreamRow, inStreams: RowMarks, foun
   if (state.trimming.has(stream.streamId) !== stream.pendingTrims.length > 0)
     found.push(`${where}: its trims are not indexed`);
   const sums = { records: 0, userBytes: 0, trackingBytes: 0, storedBytes: 0, heldBytes: 0, heldRuns: 0 };
-  const marks = { snapshotRuns: 0, trackingRuns: 0, publisherCount: stream.publishers.size };
+  const counts = { snapshotRuns: 0, trackingRuns: 0, publisherCount: stream.publishers.size };
   const objects = new Set<number>();
   let expected: number | undefined;
   for (let index = 0; index < stream.runs.length; index += 1) {
     const row = stream.runs.at(index);
     const first = runs.get(row, RUN.firstOffset);
     const end = runs.get(row, RUN.endOffset);
-    if (inStreams.marks[row] === 1) found.push(`${where}: the run at ${first} is listed twice`);
+    if (inStreams.seen[row] === 1) found.push(`${where}: the run at ${first} is listed twice`);
     else inStreams.size += 1;
-    inStreams.marks[row] = 1;
+    inStreams.seen[row] = 1;
     yield 1;
     if (runs.get(row, RUN.streamId) !== stream.streamId) found.push(`${where}: a run at ${first} is of another stream`);
     if (expected === undefined ? first > stream.firstOffset : first !== expected) {
@@ -75,8 +75,8 @@ function* checkStream(state: State, stream: StreamRow, inStreams: RowMarks, foun
     }
     if (end < first || end > runs.get(row, RUN.nextOffset)) found.push(`${where}: the run at ${first} ends at ${end}`);
     expected = end;
-    marks.snapshotRuns += runs.get(row, RUN.snapshot);
-    if (runs.get(row, RUN.trackingBytes) > 0) marks.trackingRuns += 1;
+    counts.snapshotRuns += runs.get(row, RUN.snapshot);
+    if (runs.get(row, RUN.trackingBytes) > 0) counts.trackingRuns += 1;
     if (isBelow(state, row, stream.firstOffset)) {
       sums.heldRuns += 1;
       sums.heldBytes += runs.get(row, RUN.byteLength);
@@ -92,7 +92,7 @@ function* checkStream(state: State, stream: StreamRow, inStreams: RowMarks, foun
   const end = expected ?? stream.firstOffset;
   if (end !== stream.nextOffset) found.push(`${where}: runs end at ${end}, the high watermark is ${stream.nextOffset}`);
   compareSums(where, stream, sums, found);
-  compareSums(where, stream, marks, found);
+  compareSums(where, stream, counts, found);
   const segments = stream.extras?.objectCounts?.objects ?? objects.size;
   if (segments !== objects.size) found.push(`${where}: segments are counted as ${segments} and are ${objects.size}`);
   checkReferences(stream, found);
@@ -118,14 +118,14 @@ function compareSums(
 }
 
 /** Returns the number of its live runs. */
-function* checkObject(state: State, object: ObjectRow, inStreams: RowMarks, found: string[]): Sliced<number> {
+function* checkObject(state: State, object: ObjectRow, inStreams: SeenRows, found: string[]): Sliced<number> {
   const { runs } = state;
   const where = `object ${object.number}`;
   const sums = { liveRuns: 0, liveBytes: 0, liveTrackingBytes: 0 };
   const rows: number[] = [];
   let previous = NO_ROW;
   for (let row = object.firstRun; row !== NO_ROW; row = runs.get(row, RUN.nextInObject)) {
-    if (inStreams.marks[row] !== 1) found.push(`${where}: a run at ${runs.get(row, RUN.byteOffset)} is in no stream`);
+    if (inStreams.seen[row] !== 1) found.push(`${where}: a run at ${runs.get(row, RUN.byteOffset)} is in no stream`);
     if (runs.get(row, RUN.objectNumber) !== object.number) found.push(`${where}: lists a run of another object`);
     if (runs.get(row, RUN.previousInObject) !== previous) found.push(`${where}: its runs are not linked both ways`);
     rows.push(row);

@@ -16,10 +16,10 @@ export function storeOffsets(state: State, { streamId, stored, removed }: Offset
   assert(consumers.size <= REFERENCES_MAX, 'the number of consumers was judged before');
 }
 
-export function markPublishers(stream: StreamRow, { marks, forgotten }: PublishersMarked): void {
+export function setLastIds(stream: StreamRow, { marks, forgotten }: PublishersMarked): void {
   const publishers = stream.writablePublishers();
   for (const { reference, publishingId, offset } of marks) {
-    assert(offset < stream.nextOffset, 'a mark names a committed record');
+    assert(offset < stream.nextOffset, 'a last id names a committed record');
     if (!publishers.has(reference)) stream.publisherCount += 1;
     publishers.set(reference, { publishingId, offset });
   }

@@ -1,6 +1,6 @@
 /** Rows of the coordinator's state other than runs. Only `apply` changes them. */
 import type { NumberPool } from '../../base/number-pool.ts';
-import type { ObjectState, PublisherMark } from '../coordinator.ts';
+import type { ObjectState, LastPublished } from '../coordinator.ts';
 import type { JobKind } from '../job.ts';
 import { numberAt } from '../../record/run-columns.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -26,7 +26,7 @@ export interface StreamExtras {
   lastRecordAt?: number | undefined;
   pendingTrims?: PendingTrim[];
   consumers?: Map<string, number>;
-  publishers?: Map<string, PublisherMark>;
+  publishers?: Map<string, LastPublished>;
   publisherCount?: number;
 }
 
@@ -167,7 +167,7 @@ export class StreamRow {
   }
 
   /** By reference. */
-  get publishers(): ReadonlyMap<string, PublisherMark> {
+  get publishers(): ReadonlyMap<string, LastPublished> {
     return this.extras?.publishers ?? NO_REFERENCES;
   }
 
@@ -184,8 +184,8 @@ export class StreamRow {
     return ((this.extras ??= {}).consumers ??= new Map<string, number>());
   }
 
-  writablePublishers(): Map<string, PublisherMark> {
-    return ((this.extras ??= {}).publishers ??= new Map<string, PublisherMark>());
+  writablePublishers(): Map<string, LastPublished> {
+    return ((this.extras ??= {}).publishers ??= new Map<string, LastPublished>());
   }
 }
 

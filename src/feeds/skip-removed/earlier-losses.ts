@@ -55,7 +55,7 @@ export class EarlierLosses {
     if (known !== undefined) return known;
     if (logStart === Infinity && streamId < this.#surveyedTo) return Infinity;
     const { watcher, removals } = this.#context;
-    if (watcher === undefined ? removals.trims.isMarkedSince(streamId, this.#trimsSeen) : hasDelivered) return 0;
+    if (watcher === undefined ? removals.trims.hasChangedSince(streamId, this.#trimsSeen) : hasDelivered) return 0;
     // The stream is deleted, or the window has ended in front of it.
     if (storedEpoch < 0) return logStart;
     if (this.#logStarts.size === STREAMS_MAX) return 0;

@@ -162,12 +162,12 @@ export class FeedWindow {
   }
 
   #mayBeTrimmed({ streamId, trimsSeen, looksSeen }: Strand): boolean {
-    return looksSeen !== looksOf(this.#context) || this.#context.removals.trims.isMarkedSince(streamId, trimsSeen);
+    return looksSeen !== looksOf(this.#context) || this.#context.removals.trims.hasChangedSince(streamId, trimsSeen);
   }
 
   /** Only the records themselves tell what a truncation or a key compaction has left. */
   #needsLoading(slot: number, { streamId, isTruncated }: Strand): boolean {
-    if (isTruncated || this.#context.removals.truncations.isMarkedSince(streamId, this.#truncationsSeen)) return true;
+    if (isTruncated || this.#context.removals.truncations.hasChangedSince(streamId, this.#truncationsSeen)) return true;
     return this.#context.compactedRecords() !== this.#compactedSeen && this.held.hasKeyField(slot);
   }
 }

@@ -6,11 +6,11 @@
 import { addIds } from '../../publishers/refused-ids.ts';
 import { required } from '../../base/assert.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
-import type { Coordinator, OffsetCalls, PublisherMark, TrackedOffsets } from '../../coordinator/coordinator.ts';
+import type { Coordinator, OffsetCalls, LastPublished, TrackedOffsets } from '../../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { crowdedOut } from '../../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
-import { MarkLookups, type MarkLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
+import { LastIdLookups, type LastIdLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
 import type { TrackerStats } from '../../tracking/tracking-totals.ts';
 import { TRACKING_MIN_INTERVAL } from '../tracking-policy.ts';
 import type { ConsumerPosition, Duplicate, IdRange, StreamReferences } from '../../tracking/stream-references.ts';
@@ -25,7 +25,7 @@ export interface SharedReferencesHost {
   readonly coordinator: Coordinator;
   readonly clock: Clock;
   /** Without it, publishers go by what they remember. */
-  readonly marks?: MarkLookupsHost;
+  readonly lastIdLookups?: LastIdLookupsHost;
   /** Offsets are written this often at most; after a rest of that length, sooner. Milliseconds. */
   readonly maxInterval: number;
   /** Calls back after some milliseconds, unless cancelled. */
@@ -59,7 +59,7 @@ export interface BatchedOffsetsHold {
 
 export class SharedReferences implements StreamReferences {
   readonly #streamId: number;
-  #lookups: MarkLookups | undefined;
+  #lookups: LastIdLookups | undefined;
   readonly #host: SharedReferencesHost;
   /** Stored and not with the coordinator yet; `undefined` means removed. */
   #pending = new Map<string, number | undefined>();
@@ -86,7 +86,7 @@ export class SharedReferences implements StreamReferences {
   /** How many wait for a write under a reference. */
   readonly #watched = new Map<string, number>();
   readonly #loading = new Map<string, Promise<void>>();
-  readonly #publishers = new Map<string, PublisherMark>();
+  readonly #publishers = new Map<string, LastPublished>();
   #conflicts: Map<string, IdRange[]> | undefined;
   #deltas = 0;
   #interval = 0;
@@ -157,8 +157,8 @@ export class SharedReferences implements StreamReferences {
 
   refresh<Found>(reference: string, look: () => Promise<Found>): Promise<Found | undefined> | undefined {
     if (this.#isUnwritten(reference) || this.#lastChecking.has(reference)) return undefined;
-    const { clock, maxInterval, marks } = this.#host;
-    return marks?.patience.ask(() => {
+    const { clock, maxInterval, lastIdLookups } = this.#host;
+    return lastIdLookups?.patience.ask(() => {
       const at = clock.monotonic();
       // The offsets that other processes buffer may be as old.
       if (this.#refreshed === undefined || at - this.#refreshed.at >= maxInterval)
@@ -317,25 +317,25 @@ export class SharedReferences implements StreamReferences {
     return loading;
   }
 
-  publisher(reference: string): PublisherMark | undefined {
+  publisher(reference: string): LastPublished | undefined {
     return this.#publishers.get(reference);
   }
 
-  get #marks(): MarkLookups | undefined {
-    const { marks } = this.#host;
-    return (this.#lookups ??= marks && new MarkLookups(this.#streamId, marks));
+  get #lastIds(): LastIdLookups | undefined {
+    const { lastIdLookups } = this.#host;
+    return (this.#lookups ??= lastIdLookups && new LastIdLookups(this.#streamId, lastIdLookups));
   }
 
-  committed(reference: string): Promise<PublisherMark | undefined> | undefined {
-    return this.#marks?.ask(reference);
+  committed(reference: string): Promise<LastPublished | undefined> | undefined {
+    return this.#lastIds?.ask(reference);
   }
 
   confirm(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> | undefined {
-    return this.#marks?.confirm(reference, duplicates, earlier);
+    return this.#lastIds?.confirm(reference, duplicates, earlier);
   }
 
   heldBack(reference: string, ids: IdRange, conflict: object): Promise<void> | undefined {
-    return this.#marks?.heldBack(reference, ids, conflict);
+    return this.#lastIds?.heldBack(reference, ids, conflict);
   }
 
   published(reference: string, publishingId: number, offset: number, records: number = 1): void {
@@ -344,10 +344,11 @@ export class SharedReferences implements StreamReferences {
     this.#host.changed?.();
   }
 
-  /** The publisher has reached the mark, perhaps through another process. */
-  advance(reference: string, mark: PublisherMark): void {
+  /** The publisher has reached that id, perhaps through another process. */
+  advance(reference: string, lastPublished: LastPublished): void {
     const known = this.#publishers.get(reference);
-    if (known !== undefined && known.publishingId <= mark.publishingId) this.#publishers.set(reference, mark);
+    if (known !== undefined && known.publishingId <= lastPublished.publishingId)
+      this.#publishers.set(reference, lastPublished);
   }
 
   /** Records of the publisher are refused, and so must be those in flight behind them. `skipped` ascends. */
@@ -392,9 +393,9 @@ export class SharedReferences implements StreamReferences {
   }
 
   async #load(reference: string): Promise<void> {
-    const mark = await this.#host.coordinator.publisherMark(this.#streamId, reference);
-    if (mark === undefined) this.#publishers.delete(reference);
-    else this.#publishers.set(reference, mark);
+    const lastPublished = await this.#host.coordinator.publisherMark(this.#streamId, reference);
+    if (lastPublished === undefined) this.#publishers.delete(reference);
+    else this.#publishers.set(reference, lastPublished);
     this.#host.changed?.();
   }
 

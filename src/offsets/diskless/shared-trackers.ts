@@ -3,11 +3,11 @@ import type { Background } from '../../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../../append/atomic-batch.ts';
 import { type RefusedIds, refusalsOf } from '../../publishers/refused-ids.ts';
 import { SharedLookups } from '../../coordinator/shared-lookups.ts';
-import { type Coordinator, ONE_RUN, type PublisherMark } from '../../coordinator/coordinator.ts';
+import { type Coordinator, ONE_RUN, type LastPublished } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../../limits/limits.ts';
-import type { MarkLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
+import type { LastIdLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
 import type { OriginalsSource } from '../../publishers/diskless/originals.ts';
 import { Patience } from '../../tracking/patience.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
@@ -21,7 +21,7 @@ const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #coordinator: Coordinator;
-  readonly #marks: MarkLookupsHost;
+  readonly #lastIdLookups: LastIdLookupsHost;
   readonly #background: Background;
   readonly #failed: (error: unknown) => void;
   readonly #maxInterval: number;
@@ -37,7 +37,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     const { coordinator, timers } = source;
     this.#slotGeneration = slotGeneration;
     this.#coordinator = coordinator;
-    this.#marks = { ...source, lookups: new SharedLookups(coordinator), patience: new Patience(timers) };
+    this.#lastIdLookups = { ...source, lookups: new SharedLookups(coordinator), patience: new Patience(timers) };
     this.#background = background;
     this.#failed = background.task('offsets').failed;
     this.#maxInterval = maxInterval;
@@ -65,7 +65,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     const { streamId } = stream;
     return new SharedReferences(streamId, {
       coordinator: this.#coordinator,
-      marks: this.#marks,
+      lastIdLookups: this.#lastIdLookups,
       clock: this.#background.clock,
       failed: this.#failed,
       maxInterval: this.#maxInterval,
@@ -73,26 +73,26 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       claim: (reference, previousId, publishingId, offset, records) => {
         this.#slotGeneration.claim(streamId, reference, previousId, publishingId, offset, records);
       },
-      beforeWrite: () => this.streams.markMoves(),
+      beforeWrite: () => this.streams.flagMoves(),
       changed: () => void this.changed(stream),
     });
   }
 
   override async committedEnd(streamId: number): Promise<number | undefined> {
-    const { lookups, patience } = this.#marks;
+    const { lookups, patience } = this.#lastIdLookups;
     return (await patience.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
   }
 
   /** The store is closing. */
   stop(): void {
-    this.#marks.patience.stop();
+    this.#lastIdLookups.patience.stop();
   }
 
-  /** Asks the coordinator for a publisher's mark, and tells the stream's references. */
-  async refreshMark(streamId: number, reference: string): Promise<PublisherMark | undefined> {
-    const mark = await unlessGone(this.#coordinator.publisherMark(streamId, reference), undefined);
-    if (mark !== undefined) this.find(streamId)?.advance(reference, mark);
-    return mark;
+  /** Asks the coordinator for a publisher's last id, and tells the stream's references. */
+  async refreshLastId(streamId: number, reference: string): Promise<LastPublished | undefined> {
+    const lastPublished = await unlessGone(this.#coordinator.publisherMark(streamId, reference), undefined);
+    if (lastPublished !== undefined) this.find(streamId)?.advance(reference, lastPublished);
+    return lastPublished;
   }
 
   noteConflict(streamId: number, reference: string, skipped: readonly number[]): void {

@@ -5,7 +5,7 @@ import type { Coordinator } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import type { TrackingSnapshot } from '../../flush/flush-job.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
-import { type PublisherMark, TrackingState } from '../../record/tracking-state.ts';
+import { type LastPublished, TrackingState } from '../../record/tracking-state.ts';
 import type { BatchAppend, BatchJudge } from '../../append/atomic-batch.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
@@ -165,7 +165,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
   }
 
   /** The latest record of a publisher. */
-  publisher(streamId: number, reference: string): PublisherMark | undefined {
+  publisher(streamId: number, reference: string): LastPublished | undefined {
     return this.find(streamId)?.publisher(reference);
   }
 }

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { type Clock, SteadyTime } from '../../base/clock.ts';
-import type { PublisherMark, TrackedOffsets } from '../../coordinator/coordinator.ts';
+import type { LastPublished, TrackedOffsets } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX } from '../../limits/limits.ts';
 import { expiredProducers, EXPIRY_MARKER } from '../../record/producer-expiry.ts';
@@ -242,7 +242,7 @@ export class StreamTracker implements StreamReferences {
     return undefined;
   }
 
-  publisher(reference: string): PublisherMark | undefined {
+  publisher(reference: string): LastPublished | undefined {
     return this.state.publisher(reference);
   }
 

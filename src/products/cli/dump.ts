@@ -10,7 +10,7 @@ import { EXIT, usageError } from '../command/usage.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { LOCK_FILE } from '../../store/directory/lock.ts';
 import { OPTIONS_FILE } from '../../store/directory/paths.ts';
-import { cleanMarkDumper } from './dump/clean-mark-dump.ts';
+import { shutdownMarkerDumper } from './dump/shutdown-marker-dump.ts';
 import { type Dumper, type DumpOptions, type FileDump, MAGIC_READ_BYTES } from './dump/file-dump.ts';
 import { identityDumper } from './dump/identity-dump.ts';
 import { type InputFile, openInput } from './dump/input-file.ts';
@@ -22,7 +22,7 @@ import { parsePath } from './arguments.ts';
 import { print, printJson } from './output.ts';
 import { Subcommand } from './subcommand.ts';
 
-const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, cleanMarkDumper, segmentDumper, manifestDumper];
+const DUMPERS: readonly Dumper[] = [identityDumper, slotDumper, shutdownMarkerDumper, segmentDumper, manifestDumper];
 
 export function dumpCommand(): Command {
   return new Subcommand('dump')

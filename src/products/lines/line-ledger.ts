@@ -22,7 +22,7 @@ export class LineLedger {
   readonly #setAside: SetAside | undefined;
   readonly #end: Record<keyof InputPosition, number>;
   /** From each of these to the next, records come from consecutive lines. */
-  readonly #marks: InputPosition[] = [];
+  readonly #anchors: InputPosition[] = [];
   #couldSetAside = false;
   /** What was set aside of a line that has not ended. */
   #partBytes = 0;
@@ -40,9 +40,9 @@ export class LineLedger {
 
   /** The lines from `line` on became `count` records. */
   take(line: number, count: number): void {
-    const mark = this.#marks.at(-1);
-    if (mark === undefined || line - mark.line !== this.#end.records - mark.records) {
-      this.#marks.push({ ...this.#end, line });
+    const anchor = this.#anchors.at(-1);
+    if (anchor === undefined || line - anchor.line !== this.#end.records - anchor.records) {
+      this.#anchors.push({ ...this.#end, line });
     }
     this.#end.records += count;
   }
@@ -66,15 +66,15 @@ export class LineLedger {
 
   /** Nobody will ask about fewer than `records`. */
   forget(records: number): void {
-    const needed = this.#marks.findLastIndex((mark) => mark.records <= records);
-    this.#marks.splice(0, needed);
+    const needed = this.#anchors.findLastIndex((anchor) => anchor.records <= records);
+    this.#anchors.splice(0, needed);
   }
 
   /** Where the input goes on if its first `records` records are stored. */
   positionAfter(records: number): InputPosition {
     if (records >= this.#end.records) return { ...this.#end };
-    const found = this.#marks.findLast((mark) => mark.records <= records);
-    const mark = required(found, 'the lines of records in flight are known');
-    return { ...mark, records, line: mark.line + records - mark.records };
+    const found = this.#anchors.findLast((anchor) => anchor.records <= records);
+    const anchor = required(found, 'the lines of records in flight are known');
+    return { ...anchor, records, line: anchor.line + records - anchor.records };
   }
 }

@@ -2,7 +2,7 @@
 import { notStored } from '../refused-ids.ts';
 import type { Duplicate, IdRange } from '../../tracking/stream-references.ts';
 import type { SharedLookups } from '../../coordinator/shared-lookups.ts';
-import type { NotedMark } from '../../coordinator/runs.ts';
+import type { NotedLastPublished } from '../../coordinator/runs.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
 import type { Patience } from '../../tracking/patience.ts';
@@ -17,25 +17,25 @@ interface Note {
 
 let notesMade = 0;
 
-export interface MarkLookupsHost extends OriginalsSource {
+export interface LastIdLookupsHost extends OriginalsSource {
   readonly lookups: SharedLookups;
   readonly patience: Patience;
 }
 
-export class MarkLookups {
+export class LastIdLookups {
   readonly #streamId: number;
-  readonly #host: MarkLookupsHost;
+  readonly #host: LastIdLookupsHost;
   /** By publisher, the records that wait for the next search. */
   readonly #doubted = new Map<string, Duplicate[]>();
   /** By conflict. */
   readonly #notes = new WeakMap<object, Note>();
 
-  constructor(streamId: number, host: MarkLookupsHost) {
+  constructor(streamId: number, host: LastIdLookupsHost) {
     this.#streamId = streamId;
     this.#host = host;
   }
 
-  ask(reference: string): Promise<NotedMark | undefined> {
+  ask(reference: string): Promise<NotedLastPublished | undefined> {
     const { coordinator, lookups } = this.#host;
     return lookups.share(`${this.#streamId} ${reference}`, () => coordinator.publisherMark(this.#streamId, reference));
   }
@@ -77,10 +77,10 @@ export class MarkLookups {
   async #search(reference: string): Promise<void> {
     const waiting = this.#doubted.get(reference) ?? [];
     this.#doubted.delete(reference);
-    const mark = await this.#askBriefly(reference);
-    if (mark === undefined) return;
-    const parts = ascendingParts(waiting.filter(({ publishingId }) => publishingId <= mark.publishingId));
-    const searches = parts.map((part) => new OriginalsSearch(this.#streamId, reference, mark, part));
+    const lastPublished = await this.#askBriefly(reference);
+    if (lastPublished === undefined) return;
+    const parts = ascendingParts(waiting.filter(({ publishingId }) => publishingId <= lastPublished.publishingId));
+    const searches = parts.map((part) => new OriginalsSearch(this.#streamId, reference, lastPublished, part));
     await OriginalsSearch.runAll(this.#host, searches);
     for (const [index, { refuted, unknown, wasInterrupted }] of searches.entries()) {
       const ids = new Set(refuted);
@@ -93,7 +93,7 @@ export class MarkLookups {
     }
   }
 
-  #askBriefly(reference: string): Promise<NotedMark | undefined> {
+  #askBriefly(reference: string): Promise<NotedLastPublished | undefined> {
     return this.#host.patience.ask(
       () => this.ask(reference),
       (cause) => {

@@ -6,7 +6,7 @@ import type { IdRange, Resent } from '../../tracking/stream-references.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { Timers } from '../../base/timers.ts';
-import type { Coordinator, PublisherMark } from '../../coordinator/coordinator.ts';
+import type { Coordinator, LastPublished } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import { moreRuns } from '../../read/locator.ts';
@@ -43,21 +43,21 @@ export class OriginalsSearch {
   #frame = new InexactRecords();
   readonly #hasLastId: boolean;
   #differs = false;
-  /** Every record from here to the mark was seen. */
+  /** Every record from here to the last id was seen. */
   #end: number;
   #bytes = 0;
   #isOver = false;
 
-  /** The ids of `records` ascend, and none is above the mark's. */
-  constructor(streamId: number, reference: string, mark: PublisherMark, records: readonly Resent[]) {
+  /** The ids of `records` ascend, and none is above the last id. */
+  constructor(streamId: number, reference: string, lastPublished: LastPublished, records: readonly Resent[]) {
     this.streamId = streamId;
     this.reference = reference;
     this.#left = [...records];
-    this.#hasLastId = records.at(-1)?.publishingId === mark.publishingId;
-    this.#end = mark.offset + 1;
+    this.#hasLastId = records.at(-1)?.publishingId === lastPublished.publishingId;
+    this.#end = lastPublished.offset + 1;
   }
 
-  /** Where originals cannot be read, the mark vouches only for a resend that includes its id. */
+  /** Where originals cannot be read, the last id vouches only for a resend that includes it. */
   get isConfirmed(): boolean {
     return this.refuted.length + this.#ambiguous.length === 0 && (this.#left.length === 0 || this.#hasLastId);
   }

@@ -7,7 +7,7 @@ import type { IdRange, Resent } from '../../tracking/stream-references.ts';
 import { required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
-import type { PublisherMark } from '../../coordinator/coordinator.ts';
+import type { LastPublished } from '../../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import { groupFrames } from '../../flush/slot-frames.ts';
@@ -24,12 +24,12 @@ export interface RefusedClaims {
   readonly reference: string;
   readonly claims: SlotGenerationClaim[];
   /** Set by `judge`. */
-  mark?: PublisherMark | undefined;
+  lastPublished?: LastPublished | undefined;
 }
 
 /** What this process knows of the publishers of its open streams. `SharedTrackers` implements it. */
 interface KnownPublishers {
-  refreshMark(streamId: number, reference: string): Promise<PublisherMark | undefined>;
+  refreshLastId(streamId: number, reference: string): Promise<LastPublished | undefined>;
   hasConflict(streamId: number, reference: string): boolean;
   noteConflict(streamId: number, reference: string, skipped: readonly number[]): void;
   refusalsOf(streamId: number, reference: string): RefusedIds | undefined;
@@ -46,10 +46,10 @@ export class SlotGenerationResends {
     this.#place = place;
   }
 
-  /** Afterwards a publisher has a `conflict`, or its records up to its mark are duplicates. It may be repeated. */
+  /** Afterwards a publisher has a `conflict`, or its records up to its last id are duplicates. It may be repeated. */
   async judge(publishers: readonly RefusedClaims[]): Promise<void> {
     await sideBySide(publishers, async (publisher) => {
-      publisher.mark = await this.#trackers.refreshMark(publisher.streamId, publisher.reference);
+      publisher.lastPublished = await this.#trackers.refreshLastId(publisher.streamId, publisher.reference);
     });
     const searches = await inSlices(this.#searchesOf(publishers));
     await OriginalsSearch.runAll(this.#source, searches);
@@ -67,8 +67,8 @@ export class SlotGenerationResends {
       this.#trackers.noteConflict(streamId, reference, missing);
       this.#trackers.refusalsOf(streamId, reference)?.notFound(unknown);
     }
-    for (const { streamId, reference, claims, mark } of conflicting) {
-      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(claims), mark?.publishingId ?? -1);
+    for (const { streamId, reference, claims, lastPublished } of conflicting) {
+      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(claims), lastPublished?.publishingId ?? -1);
     }
   }
 
@@ -98,17 +98,17 @@ export class SlotGenerationResends {
   *#searchesOf(publishers: readonly RefusedClaims[]): Sliced<OriginalsSearch[]> {
     const records = yield* this.#recordsOf(new Set(publishers.map(({ streamId }) => streamId)));
     const searches: OriginalsSearch[] = [];
-    for (const { streamId, reference, claims, mark } of publishers) {
-      if (mark === undefined) continue;
+    for (const { streamId, reference, claims, lastPublished } of publishers) {
+      if (lastPublished === undefined) continue;
       const resent: Resent[] = [];
       for (const span of claims.flatMap(({ spans }) => spans)) {
-        for (let index = 0; index < span.records && span.firstId + index <= mark.publishingId; index += 1) {
+        for (let index = 0; index < span.records && span.firstId + index <= lastPublished.publishingId; index += 1) {
           const { key, value } = required(records.get(streamId)?.find(span.offset + index), 'a claim has its records');
           resent.push({ publishingId: span.firstId + index, key, value });
           yield 1;
         }
       }
-      if (resent.length > 0) searches.push(new OriginalsSearch(streamId, reference, mark, resent));
+      if (resent.length > 0) searches.push(new OriginalsSearch(streamId, reference, lastPublished, resent));
     }
     return searches;
   }

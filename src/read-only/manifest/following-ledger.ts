@@ -15,7 +15,7 @@ import type { Ledger, Query } from '../../coordinator/ledger.ts';
 import { checkContinuity, type FollowedManifest, identifyCurrent, isReplacement } from './continuity.ts';
 import { DurableLog } from './durable-log.ts';
 import { loadManifest, readCurrent } from '../../coordinator/manifest/manifest.ts';
-import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
+import { PauseMarker } from '../../coordinator/manifest/pause-marker.ts';
 import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
 import { StateGate } from '../../coordinator/state-gate.ts';
 import type { StateEvent } from '../../coordinator/state/event.ts';
@@ -47,7 +47,7 @@ export async function openFollowingCoordinator(
   await loadChecksum();
   const { fileSystem, directory, clock = systemClock } = options;
   const ledger = await FollowingLedger.open(options, clock, options.isDiskless);
-  return embeddedCoordinator(ledger, { ...options, pauseMark: new PauseMark(fileSystem, directory) });
+  return embeddedCoordinator(ledger, { ...options, pauseMarker: new PauseMarker(fileSystem, directory) });
 }
 
 export class FollowingLedger implements Ledger {

@@ -8,7 +8,7 @@ import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { LaneStart } from '../../ring/producer.ts';
-import { watchCleanMark } from '../../wal/clean-mark.ts';
+import { watchShutdownMarker } from '../../wal/shutdown-marker.ts';
 import { LaneFollower } from './lane-follower.ts';
 import { existingGeometry, type LanePlace } from '../../wal/slot-files.ts';
 import { sameGeometry } from '../../ring/geometry.ts';
@@ -38,7 +38,7 @@ export class FollowedLog implements LogFollower {
   /** By lane, what the folder looked like when the lane's files were opened. */
   readonly #stamps = new Map<number, string>();
   /** By lane, the check of its shutdown marker, and the folder and flush that it was made for. */
-  readonly #marks = new Map<number, { readonly key: string; readonly holds: (() => boolean) | undefined }>();
+  readonly #markers = new Map<number, { readonly key: string; readonly holds: (() => boolean) | undefined }>();
   /** What stopped each lane in this pass, and in the one before. */
   #stops = new Map<number, Stop>();
   #earlierStops = new Map<number, Stop>();
@@ -144,10 +144,10 @@ export class FollowedLog implements LogFollower {
 
   #isClean(place: LanePlace, flushed: LaneStart, stamp: string): boolean {
     const key = `${stamp} ${flushed.slotSequence}`;
-    const known = this.#marks.get(place.lane);
+    const known = this.#markers.get(place.lane);
     if (known?.key === key && known.holds?.() === true) return true;
-    const holds = watchCleanMark(place, flushed);
-    this.#marks.set(place.lane, { key, holds });
+    const holds = watchShutdownMarker(place, flushed);
+    this.#markers.set(place.lane, { key, holds });
     return holds !== undefined;
   }
 

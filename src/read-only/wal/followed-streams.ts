@@ -134,14 +134,14 @@ export class FollowedStreams {
       this.#truncate(streamId, { nextOffset, epoch });
     } else {
       this.#epochs.set(streamId, epoch);
-      this.removals.truncations.mark(streamId);
+      this.removals.truncations.note(streamId);
     }
   }
 
   #truncate(streamId: number, end: StoredEnd): void {
     this.#epochs.set(streamId, end.epoch);
     this.truncations.add(streamId, end);
-    this.removals.truncations.mark(streamId);
+    this.removals.truncations.note(streamId);
     this.followers.wake(streamId);
   }
 
@@ -155,7 +155,7 @@ export class FollowedStreams {
   #forgetTruncations(streamId: number): void {
     if (this.#inUse.has(streamId) || this.#held.has(streamId)) return;
     // A feed's reader may have a lookup under way that predates their flush.
-    if (this.truncations.since(streamId, Infinity).count > 0) this.removals.truncations.mark(streamId);
+    if (this.truncations.since(streamId, Infinity).count > 0) this.removals.truncations.note(streamId);
     this.truncations.drop(streamId);
   }
 

@@ -8,7 +8,7 @@ import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import { CURRENT_NAME } from '../../coordinator/manifest/format.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { readIdentity, STORE_FILE } from './identity.ts';
-import { RESTORE_MARK, SESSIONS_FILE, STORE_NAMES, type StorePaths, storePaths } from './paths.ts';
+import { RESTORE_MARKER, SESSIONS_FILE, STORE_NAMES, type StorePaths, storePaths } from './paths.ts';
 import { LOST_AND_FOUND } from '../../base/volume.ts';
 
 /** Where a store is or will be, and which directories had to be made for it, outermost first. */
@@ -76,7 +76,7 @@ export function removeMade(fileSystem: FileSystem, made: readonly string[]): voi
 
 /** Throws for a directory that a restore has begun to fill. */
 export function refuseRestoring(fileSystem: FileSystem, root: string): void {
-  if (fileSystem.statSync(join(root, RESTORE_MARK)) === undefined) return;
+  if (fileSystem.statSync(join(root, RESTORE_MARKER)) === undefined) return;
   throw unusable(root, 'a restore into it was interrupted: run it again');
 }
 
@@ -85,7 +85,7 @@ export function findStore(fileSystem: FileSystem, paths: StorePaths): Uint8Array
   const storeId = readIdentity(fileSystem, paths.root);
   if (storeId !== undefined) {
     // The restore was cut short behind its last step.
-    fileSystem.removeSync(join(paths.root, RESTORE_MARK));
+    fileSystem.removeSync(join(paths.root, RESTORE_MARKER));
     return storeId;
   }
   refuseRestoring(fileSystem, paths.root);

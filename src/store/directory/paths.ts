@@ -43,7 +43,7 @@ export const OPTIONS_FILE = 'COMPACTION-OPTIONS';
 export const SESSION_TOKEN = 'lane-000.clean.tmp';
 
 /** Says that a restore into the directory is under way, or was cut short. */
-export const RESTORE_MARK = 'RESTORING';
+export const RESTORE_MARKER = 'RESTORING';
 
 /** Names that a store, or its unfinished birth, may have in its directory. */
 export const STORE_NAMES: ReadonlySet<string> = new Set([

@@ -9,7 +9,7 @@ import { isSystemError } from '../../base/system-error.ts';
 import { TEMPORARY_SUFFIX } from '../../base/whole-file.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
-import { isCleanMarkName } from '../../wal/clean-mark.ts';
+import { isShutdownMarkerName } from '../../wal/shutdown-marker.ts';
 import { createSlotFiles, parseSlotFileName, slotFileName } from '../../wal/slot-files.ts';
 import { SESSION_TOKEN, type StorePaths, storePaths } from './paths.ts';
 
@@ -80,5 +80,5 @@ function removeUnfinishedFiles(fileSystem: FileSystem, directory: string): void 
 }
 
 function isLaneFile(name: string): boolean {
-  return parseSlotFileName(name) !== undefined || isCleanMarkName(name);
+  return parseSlotFileName(name) !== undefined || isShutdownMarkerName(name);
 }

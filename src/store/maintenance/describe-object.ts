@@ -35,7 +35,7 @@ export async function describeObject(
   return { ...forUsers(object), runs: await namedRuns(coordinator, key), storedBytes: await objects.size(key) };
 }
 
-/** Without the mark of a packed object in its generation. */
+/** Without the flag of a packed object in its generation. */
 export function forUsers(object: ObjectDescription): ObjectDescription {
   return { ...object, generation: plainGeneration(object.generation) };
 }

@@ -7,7 +7,7 @@ import { CompactionAgent } from '../../compaction/agent.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
 import { embeddedCoordinator, type LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { Ledger } from '../../coordinator/ledger.ts';
-import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
+import { PauseMarker } from '../../coordinator/manifest/pause-marker.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { IndexPruner } from '../../feeds/pruning/index-pruner.ts';
 import { MIB } from '../../limits/limits.ts';
@@ -67,8 +67,8 @@ export function coordinatorOver(
   { paths, storeId }: StoreDirectory,
 ): TimedCoordinator<LocalCoordinator> {
   opened.push(() => ledger.close());
-  const pauseMark = new PauseMark(fileSystem, paths.manifest);
-  return timedCoordinator(embeddedCoordinator(ledger, { storeId, pauseMark, random }), clock);
+  const pauseMarker = new PauseMarker(fileSystem, paths.manifest);
+  return timedCoordinator(embeddedCoordinator(ledger, { storeId, pauseMarker, random }), clock);
 }
 
 export function backupSubject(

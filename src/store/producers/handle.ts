@@ -5,7 +5,7 @@ import type { FlushReason } from '../../base/channels.ts';
 import type { ErrorData } from '../../errors/millrace-error.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import type { LaneIdentity, LaneStart } from '../../ring/producer.ts';
-import type { PublisherMark } from '../../record/tracking-state.ts';
+import type { LastPublished } from '../../record/tracking-state.ts';
 import type { RefusalState } from '../../publishers/refused-ids.ts';
 import type { IdRange } from '../../tracking/stream-references.ts';
 import type { OpenStreamOptions } from '../../stream/stream-options.ts';
@@ -111,6 +111,6 @@ export interface GrantedStream {
 
 /** What the store's thread knows of a publisher. */
 export interface KnownPublisher {
-  readonly mark: PublisherMark | undefined;
+  readonly lastPublished: LastPublished | undefined;
   readonly refusals: RefusalState | undefined;
 }

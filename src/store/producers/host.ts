@@ -11,7 +11,7 @@ import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
 import type { Followers } from '../../read/followers.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../record/tracking-format.ts';
 import { trackingIn } from '../../record/tracking-frames.ts';
-import type { PublisherMark } from '../../record/tracking-state.ts';
+import type { LastPublished } from '../../record/tracking-state.ts';
 import { Doorbell } from '../../ring/doorbell.ts';
 import type { LaneStart, SealedSlot } from '../../ring/producer.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
@@ -31,11 +31,11 @@ export interface ServedLane extends FlushLane {
 }
 
 /** What the store knows of the publishers of streams that producers have. */
-export interface PublisherMarks {
+export interface LastIds {
   /** A publisher's record is durable. */
   published(streamId: number, reference: string, publishingId: number, offset: number): void;
   /** Its latest record. */
-  publisher(streamId: number, reference: string): PublisherMark | undefined;
+  publisher(streamId: number, reference: string): LastPublished | undefined;
 }
 
 export type StreamRequest = Extract<ProducerRequest, { type: 'stream' }>;
@@ -51,7 +51,7 @@ export interface ProducerHostOptions {
   readonly ungrant: (streamId: number) => void;
   /** Writes tracking into the store's own lane, in the turn of this call; resolves when it is durable. */
   readonly rewrite: (stream: WritableStreamState, contents: readonly Uint8Array[]) => Promise<void>;
-  readonly publishers: PublisherMarks;
+  readonly publishers: LastIds;
   readonly followers: Followers;
   /** The lane is free. */
   readonly ended: () => void;
@@ -258,7 +258,7 @@ export class ProducerHost {
         // What this producer has published before is known when all that is durable was seen.
         this.look();
         return {
-          mark: this.#options.publishers.publisher(request.streamId, request.reference),
+          lastPublished: this.#options.publishers.publisher(request.streamId, request.reference),
           refusals: this.#held.get(request.streamId)?.refusals?.get(request.reference)?.handOver(),
         };
       case 'refused': {

@@ -5,7 +5,7 @@ import { writeFailure } from '../../errors/write-failure.ts';
 import type { RingGeometry } from '../../ring/geometry.ts';
 import { LaneWords } from '../../ring/lane-words.ts';
 import type { LaneStart } from '../../ring/producer.ts';
-import { takeCleanMark, writeCleanMark } from '../../wal/clean-mark.ts';
+import { takeShutdownMarker, writeShutdownMarker } from '../../wal/shutdown-marker.ts';
 import { flushedOf } from '../../wal/lanes.ts';
 import { recoverLane } from '../../wal/recovery.ts';
 import { createEmptyLane } from '../../wal/slot-files.ts';
@@ -47,9 +47,9 @@ async function make(files: LaneFiles): Promise<ServedLane> {
   const start = files.start ?? { slotSequence: slotSequence + 1, blockSequence: blockSequence + 1 };
   if (files.start === undefined) {
     // Says, should a crash come between the files, that those that are there hold nothing and the rest can be made.
-    await writeCleanMark(place, { start, flushed });
+    await writeShutdownMarker(place, { start, flushed });
     await createEmptyLane(place, geometry, files.preallocate ? geometry.slotBytes : undefined);
-    await takeCleanMark(place, flushed);
+    await takeShutdownMarker(place, flushed);
   }
   const ring = files.environment.allocateRing(geometry, files.hasAreas);
   // Reads and judges the headers alone: the log is known to hold nothing.

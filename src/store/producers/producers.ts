@@ -20,7 +20,7 @@ import { resized } from '../config/geometry.ts';
 import { invalid, optional } from '../../errors/argument-checks.ts';
 import { sourceOf } from './guest.ts';
 import { CLAIM_BYTES, type LaneHandover, ProducerHandle, type ProducerOptions } from './handle.ts';
-import { ProducerHost, type PublisherMarks, type ServedLane, type StreamRequest } from './host.ts';
+import { ProducerHost, type LastIds, type ServedLane, type StreamRequest } from './host.ts';
 import type { LaneView } from './lane-view.ts';
 import { Turns } from '../../base/turns.ts';
 
@@ -51,7 +51,7 @@ export interface ProducersHost {
   ) => Promise<ServedLane>;
   /** Everything appended to the store's own lane is in segments when this resolves. */
   readonly flushOwn: () => Promise<void>;
-  readonly publishers: PublisherMarks;
+  readonly publishers: LastIds;
   readonly followers: Followers;
 }
 

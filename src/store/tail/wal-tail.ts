@@ -5,7 +5,7 @@ import { outOfRange } from '../../errors/offset-checks.ts';
 import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { Followers } from '../../read/followers.ts';
 import type { StoredEnd, StoredRange } from '../../read/stream-info.ts';
-import type { StreamMarks } from '../../read/stream-marks.ts';
+import type { StreamChanges } from '../../read/stream-changes.ts';
 import { Truncations } from '../../read/truncations.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { tailInMemory } from '../../stream/tail-in-memory.ts';
@@ -17,7 +17,7 @@ import type { LocalWriter } from '../writer/local-writer.ts';
 export interface WalTailParts {
   readonly followers: Followers;
   readonly recovered: ReadonlyMap<number, RecoveredStream>;
-  readonly truncations: StreamMarks;
+  readonly truncations: StreamChanges;
   trimming(): Trimming;
 }
 
@@ -127,7 +127,7 @@ export class WalTail implements StreamTail {
 
   released(streamId: number): void {
     // A feed's reader holds no handle, and may have a lookup under way that predates the flush of these truncations.
-    if (this.#truncations.since(streamId, Infinity).count > 0) this.#parts.truncations.mark(streamId);
+    if (this.#truncations.since(streamId, Infinity).count > 0) this.#parts.truncations.note(streamId);
     this.#truncations.drop(streamId);
   }
 
@@ -140,7 +140,7 @@ export class WalTail implements StreamTail {
     await writer.laneFor(streamId).truncate(stream, nextOffset, (epoch) => {
       this.#truncations.add(streamId, { nextOffset, epoch });
       this.#truncating.set(streamId, writer.lane.producer.logEnd);
-      this.#parts.truncations.mark(streamId);
+      this.#parts.truncations.note(streamId);
       this.#parts.followers.wake(streamId);
       writer.trackers.of(stream).truncate(nextOffset, firstOffset);
       placed();

@@ -33,7 +33,7 @@ interface Dropped {
   readonly refused: MillraceError | undefined;
 }
 
-/** Makes a claim that every coordinator refuses, since the publisher has a mark. */
+/** Makes a claim that every coordinator refuses, since the publisher has a last id. */
 const REFUTED = { previousId: undefined, firstId: 0 } as const;
 
 export class SlotGenerationCommit implements LocalSlotGeneration {
@@ -97,7 +97,7 @@ export class SlotGenerationCommit implements LocalSlotGeneration {
       }
     }
     await this.#resends.judge([...publishers.values()]);
-    return new Map([...publishers].map(([key, { mark }]) => [key, mark?.publishingId]));
+    return new Map([...publishers].map(([key, { lastPublished }]) => [key, lastPublished?.publishingId]));
   }
 
   #noteOutcomes(runs: readonly FlushedRun[], answer: CommitAnswer | undefined): Sliced<void> {

@@ -254,7 +254,7 @@ describe('PostgreSQL with a synchronous standby', { skip }, () => {
     await primary.halt('immediate');
     await primary.restart();
     await assertWaits('writer', appended, 'a replayed append');
-    // The replay holds no lock that a reader of the mark needs.
+    // The replay holds no lock that a reader of the last id needs.
     const duplicate = (await other.stream('a')).publisher('p').append(1, 'second');
     await assertWaits('other', duplicate, 'a duplicate');
     await standby.restart();

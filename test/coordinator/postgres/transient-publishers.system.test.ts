@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { ManualClock } from '../../../src/base/clock.ts';
-import { EXPIRED_AT_ONCE } from '../../../src/coordinator/commands/publisher-marks.ts';
+import { EXPIRED_AT_ONCE } from '../../../src/coordinator/commands/last-ids.ts';
 import { type Coordinator, COORDINATOR_TIMES_DEFAULT } from '../../../src/coordinator/coordinator.ts';
 import { PUBLISHERS_MAX } from '../../../src/limits/limits.ts';
 import { PRODUCER_AGE } from '../../../src/record/producer-expiry.ts';
@@ -36,9 +36,9 @@ it("forgets Kafka's producers before older publishers of the application", { ski
   const streamId = await makeStream(coordinator, 'written');
   const all = [...numbered(5, 'till '), ...numbered(PUBLISHERS_MAX - 5, TRANSIENT_PUBLISHER_PREFIX)];
   for (const references of [all, ['one more']]) await publish(coordinator, streamId, references);
-  const marks = await Promise.all(all.slice(0, 7).map(async (name) => coordinator.publisherMark(streamId, name)));
+  const lastIds = await Promise.all(all.slice(0, 7).map(async (name) => coordinator.publisherMark(streamId, name)));
   assert.deepEqual(
-    marks.map((mark) => mark?.offset),
+    lastIds.map((lastPublished) => lastPublished?.offset),
     [0, 1, 2, 3, 4, undefined, 6],
   );
 });

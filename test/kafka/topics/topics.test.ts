@@ -95,7 +95,7 @@ test('replacing the metadata of all partitions leaves the topics as they are', a
   }
 });
 
-test("a topic survives the loss of a mark, and keeps the user's keys", async (t) => {
+test("a topic survives the loss of a label, and keeps the user's keys", async (t) => {
   const { store, topics } = await withOrders(t);
   const before = await topics.list();
   const head = await store.stream('orders', { metadata: { owner: 'ann', '@kafka': null } });
@@ -107,17 +107,17 @@ test("a topic survives the loss of a mark, and keeps the user's keys", async (t)
   assert.equal((await topics.require('orders')).maxMessageBytes, 99);
 });
 
-test('copied or malformed marks mean nothing', async (t) => {
+test('copied or malformed labels mean nothing', async (t) => {
   const { store, topics } = await withOrders(t);
-  const marks = [
+  const labels = [
     null,
     7,
     { topic: 'x' },
     { topic: 'x', partitions: 1e9, configs: {} },
-    (await topics.require('orders')).mark,
+    (await topics.require('orders')).label,
   ];
-  for (const mark of marks) {
-    await store.stream('x', { metadata: { '@kafka': mark } });
+  for (const label of labels) {
+    await store.stream('x', { metadata: { '@kafka': label } });
     assert.equal((await topics.require('x')).partitionCount, 1);
   }
 });
@@ -172,7 +172,7 @@ test('a change for which the store has no room is taken back', async (t) => {
   assert.equal((await topics.require('y')).partitionCount, 2);
 });
 
-test("a mark that does not fit beside the user's metadata is refused", async (t) => {
+test("a label that does not fit beside the user's metadata is refused", async (t) => {
   const store = await openStore(t);
   await store.stream('x', { metadata: { text: 'x'.repeat(16_360) } });
   await assert.rejects((await started(store)).grow('x', 2), { code: CODES.POLICY_VIOLATION, message: /16384/ });

@@ -40,12 +40,12 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
     caughtBy: test('consume/moves', 'runs the first record'),
   },
   {
-    name: 'a batch stores an offset before its mark',
+    name: 'a batch stores an offset before its flag',
     file: 'src/store/batch.ts',
     source: '.finally(order.hold(source))',
     replacement: '',
     breaks: 'the records after a stored offset run again',
-    caughtBy: test('consume/moves', 'only once the mark is durable'),
+    caughtBy: test('consume/moves', 'only once the flag is durable'),
   },
   {
     name: 'closing drops an append together with an abandoned save',

@@ -88,9 +88,9 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'claim of a publisher not compared',
-    file: `${COMMANDS}/publisher-marks.ts`,
-    source: `return mark?.publishingId === previousId;`,
-    replacement: `return mark === undefined || previousId !== undefined;`,
+    file: `${COMMANDS}/last-ids.ts`,
+    source: `return lastPublished?.publishingId === previousId;`,
+    replacement: `return lastPublished === undefined || previousId !== undefined;`,
     breaks: 'of two processes that publish under one name, each id is there once',
     caughtBy: test(CONTRACT, 'a claim from behind where its publisher is says that somebody else has published'),
   },
@@ -181,7 +181,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
     caughtBy: test('coordinator/manifest-swap', 'the last block is written again at open, in case its sync had failed'),
   },
   {
-    name: 'manifest not held against the mark of its last close',
+    name: 'manifest not held against the marker of its last close',
     file: `${MANIFEST}/log-reader.ts`,
     source: `if (this.#reached === undefined || this.#reached.sequence <= sequence) return;`,
     replacement: `if (this.#reached === undefined || sequence > 0) return;`,
@@ -192,7 +192,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
-    name: 'mark of the last close ahead of the log',
+    name: 'marker of the last close ahead of the log',
     file: 'src/coordinator/writing-ledger.ts',
     source: `const reached = log.end;`,
     replacement: `const reached = { ...log.end, sequence: log.end.sequence + 2 };`,

@@ -11,7 +11,7 @@ const PROGRESS = 'a publisher is not held back for ever';
 export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   {
     name: 'first id of a run stored by two processes',
-    file: 'src/coordinator/commands/publisher-marks.ts',
+    file: 'src/coordinator/commands/last-ids.ts',
     source: `?? -1) < firstId;`,
     replacement: `?? -1) <= firstId;`,
     breaks: 'a record that is resent through another process is stored once',

@@ -35,7 +35,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'a WAL that has lost its tail may continue a replica',
     file: 'src/backup/replica/lost-blocks.ts',
-    source: `blocks < mark.blocks || `,
+    source: `blocks < marker.blocks || `,
     replacement: ``,
     breaks,
     caughtBy: test('replica/lost-blocks', 'a zeroed tail is refused'),
@@ -90,8 +90,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a disk with unsent records is overwritten',
-    file: 'src/backup/sent-mark.ts',
-    source: ` && mark.blocks === blocks`,
+    file: 'src/backup/sent-marker.ts',
+    source: ` && marker.blocks === blocks`,
     replacement: ``,
     breaks: deploys,
     caughtBy: test(DEPLOYS, 'is refused and left as it is'),

@@ -18,9 +18,9 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
-    name: 'files of a new lane made without a mark',
+    name: 'files of a new lane made without a marker',
     file: `${LANES}/lane-files.ts`,
-    source: `    await writeCleanMark(place, { start, flushed });
+    source: `    await writeShutdownMarker(place, { start, flushed });
     await createEmptyLane`,
     replacement: `    await createEmptyLane`,
     breaks: 'opening works without help, whenever a process is killed',

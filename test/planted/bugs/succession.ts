@@ -3,9 +3,9 @@ import { type PlantedBug, test } from '../bug.ts';
 
 const LOCK = 'src/store/directory/lock.ts';
 const SUCCESSION = 'store/directory/lock-succession';
-const STALE = 'wal/stale-mark';
+const STALE = 'wal/stale-marker';
 const FAILED_LOCK = 'a lock that fails loses no acknowledged record';
-const STALE_MARK = 'a stale shutdown marker hides no record';
+const STALE_MARKER = 'a stale shutdown marker hides no record';
 
 export const SUCCESSION_BUGS: readonly PlantedBug[] = [
   {
@@ -50,18 +50,18 @@ export const SUCCESSION_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'successor believes a stale marker',
-    file: 'src/wal/clean-mark.ts',
+    file: 'src/wal/shutdown-marker.ts',
     source: `slotGeneration >= start.slotSequence`,
     replacement: `slotGeneration > start.slotSequence`,
-    breaks: STALE_MARK,
+    breaks: STALE_MARKER,
     caughtBy: test(STALE, 'find the records behind a stale marker'),
   },
   {
     name: 'successor keeps the rest of an overwritten run',
     file: 'src/store/recovery/open-log.ts',
-    source: `if (hasStaleMark(input, flushed))`,
+    source: `if (hasStaleMarker(input, flushed))`,
     replacement: `if (isNew)`,
-    breaks: STALE_MARK,
+    breaks: STALE_MARKER,
     caughtBy: test(STALE, 'overwrote the start of a longer one'),
   },
   {
@@ -69,7 +69,7 @@ export const SUCCESSION_BUGS: readonly PlantedBug[] = [
     file: 'src/wal/stray-blocks.ts',
     source: ` || kept.size === 0`,
     replacement: ``,
-    breaks: STALE_MARK,
+    breaks: STALE_MARKER,
     caughtBy: test(STALE, 'a gap in the first block'),
   },
   {
@@ -77,15 +77,15 @@ export const SUCCESSION_BUGS: readonly PlantedBug[] = [
     file: 'src/wal/stray-blocks.ts',
     source: `replaceFileSync(fileSystem, path, bytes);`,
     replacement: ``,
-    breaks: STALE_MARK,
+    breaks: STALE_MARKER,
     caughtBy: test(STALE, 'overwrote the start of a longer one'),
   },
   {
     name: 'successor checks a marker against one header',
-    file: 'src/wal/clean-mark.ts',
+    file: 'src/wal/shutdown-marker.ts',
     source: `isOver && !isFirst && !salvage`,
     replacement: `!salvage`,
-    breaks: STALE_MARK,
+    breaks: STALE_MARKER,
     caughtBy: test(STALE, 'as without a marker'),
   },
 ];

@@ -126,25 +126,25 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     caughtBy: test('store/recovery/failed-sync', 'one block'),
   },
   {
-    name: 'clean mark believed without its checksum',
-    file: 'src/wal/clean-mark.ts',
-    source: `    mark.sound &&
+    name: 'shutdown marker believed without its checksum',
+    file: 'src/wal/shutdown-marker.ts',
+    source: `    marker.sound &&
 `,
     replacement: '',
     breaks: 'a damaged file is not believed',
-    caughtBy: test('wal/clean-mark', 'a mark with any bit flipped, or cut at any length, is not believed'),
+    caughtBy: test('wal/shutdown-marker', 'a marker with any bit flipped, or cut at any length, is not believed'),
   },
   {
-    name: 'clean mark removed without a directory sync',
-    file: 'src/wal/clean-mark.ts',
+    name: 'shutdown marker removed without a directory sync',
+    file: 'src/wal/shutdown-marker.ts',
     source: `  await changeFile(fileSystem, { type: 'remove', path });
-  // Until the removal is durable, a power loss could bring the mark back in front of a log with records.
+  // Until the removal is durable, a power loss could bring the marker back in front of a log with records.
   await changeFile(fileSystem, { type: 'syncDirectory', path: directory });`,
     replacement: '',
     breaks: ACKNOWLEDGED,
     caughtBy: test(
-      'wal/clean-mark',
-      'a mark that was taken stays away after a power loss, and one that was written stays',
+      'wal/shutdown-marker',
+      'a marker that was taken stays away after a power loss, and one that was written stays',
     ),
   },
 ];

@@ -5,7 +5,7 @@ import { before, describe, it } from 'node:test';
 import { loadChecksum, xxh64 } from '../../../src/codec/checksum.ts';
 import { STORE_FILE, STORE_VERSION, writeIdentity } from '../../../src/store/directory/identity.ts';
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET } from '../../../src/store/directory/lock.ts';
-import { RESTORE_MARK, STORE_NAMES } from '../../../src/store/directory/paths.ts';
+import { RESTORE_MARKER, STORE_NAMES } from '../../../src/store/directory/paths.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
 import { FormatPage } from '../../support/format-page.ts';
 
@@ -32,7 +32,7 @@ describe('the page of the store directory', () => {
   });
 
   it('names all that a store may have in its directory', () => {
-    const names = [...STORE_NAMES, LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, RESTORE_MARK];
+    const names = [...STORE_NAMES, LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, RESTORE_MARKER];
     const missing = names.filter((name) => !name.endsWith('.tmp') && !new RegExp(`\`${name}/?\``).test(PAGE.text));
     assert.deepEqual(missing, []);
   });

@@ -24,7 +24,7 @@ import { coded, collect, listing, numbered, SMALL_WAL, StoreFolder, texts } from
 
 /** Names and sizes. Opening may look into files, and the manifest notes that it was opened. */
 function contents(root: string): string[] {
-  // An opening that ends in an error closes the manifest: its log grows by a block, and there is a mark of that.
+  // An opening that ends in an error closes the manifest: its log grows by a block, and there is a marker of that.
   const kept = listing(root).filter((line) => !line.startsWith('manifest/LAST-CLOSE'));
   const lines = kept.map((line) => line.slice(0, line.lastIndexOf(' ')));
   return lines.map((line) => line.replace(/(\.log) \d+$/, '$1'));

@@ -98,7 +98,7 @@ test('a change that lacks a descriptor is made again after this thread has close
   assert.deepEqual(steps, ['asked', 'closed', 'asked']);
 });
 
-test('closing keeps the log that the mark of a replica names', async (t) => {
+test('closing keeps the log that the marker of a replica names', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open({ replica: { target: join(folder.parent, 'replica') } });
   await Promise.all(numbered(50).map((name) => store.stream(name, { metadata: { text: '.'.repeat(16_000) } })));

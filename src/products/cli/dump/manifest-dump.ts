@@ -4,7 +4,7 @@ import { type Cell, time } from '../../command/text.ts';
 import { type Block, findLaterBlock, readBlock } from '../../../coordinator/manifest/block-reader.ts';
 import type { ChainEnd, FileIdentity } from '../../../coordinator/manifest/block-writer.ts';
 import { ByteReader } from '../../../coordinator/manifest/byte-reader.ts';
-import { contentOf as reachedBy } from '../../../coordinator/manifest/close-mark.ts';
+import { contentOf as reachedBy } from '../../../coordinator/manifest/close-marker.ts';
 import { contentFailure } from '../../../coordinator/manifest/failures.ts';
 import { FileWindow } from '../../../coordinator/manifest/file-window.ts';
 import {
@@ -28,7 +28,7 @@ export const manifestDumper: Dumper = {
   dump,
 };
 
-/** An event of a log, a row of a snapshot, or what a mark says. */
+/** An event of a log, a row of a snapshot, or what a marker says. */
 interface Entry {
   readonly type: string;
 }

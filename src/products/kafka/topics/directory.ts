@@ -3,14 +3,14 @@ import { lru } from '../../../base/lru.ts';
 import type { StreamDescription } from '../../../index.ts';
 import { streamPages } from '../../../internal.ts';
 import type { BrokerContext } from '../api.ts';
-import { isTopicName, type Mark, markOf, partitionName } from './layout.ts';
+import { isTopicName, type TopicLabel, labelOf, partitionName } from './layout.ts';
 import { type Configs, configsInForce } from './stream-settings.ts';
 import type { Topic } from './topic.ts';
 
 export interface StoredTopic extends Topic {
   /** Partition 0. */
   readonly head: StreamDescription;
-  readonly mark: Mark;
+  readonly label: TopicLabel;
   readonly configs: Configs;
 }
 
@@ -67,8 +67,8 @@ export class Directory {
     for await (const page of streamPages(this.#context.store, {})) {
       for (const stream of page) {
         if (isTopicName(stream.name)) add(this.topicOf(stream));
-        // Partition 0 came earlier, and may have lost its mark.
-        const copy = stream.name.endsWith('@1') ? markOf(stream) : undefined;
+        // Partition 0 came earlier, and may have lost its label.
+        const copy = stream.name.endsWith('@1') ? labelOf(stream) : undefined;
         const topic = copy && topics.get(copy.topic)?.partitionCount === 1 && (await this.current(copy.topic));
         if (topic) add(topic);
       }
@@ -76,17 +76,17 @@ export class Directory {
     return [...topics.values()];
   }
 
-  topicOf(head: StreamDescription, found: Mark | undefined = markOf(head)): StoredTopic {
-    const mark = found ?? { topic: head.name, partitions: 1, configs: {} };
+  topicOf(head: StreamDescription, found: TopicLabel | undefined = labelOf(head)): StoredTopic {
+    const label = found ?? { topic: head.name, partitions: 1, configs: {} };
     return {
       name: head.name,
       id: this.#idPrefix + head.streamId.toString(16).padStart(STREAM_DIGITS, '0'),
-      partitionCount: mark.partitions,
-      maxMessageBytes: Number(mark.configs['max.message.bytes'] ?? this.#context.settings.maxMessageBytes),
-      logAppendTime: mark.configs['message.timestamp.type'] === 'LogAppendTime',
+      partitionCount: label.partitions,
+      maxMessageBytes: Number(label.configs['max.message.bytes'] ?? this.#context.settings.maxMessageBytes),
+      logAppendTime: label.configs['message.timestamp.type'] === 'LogAppendTime',
       head,
-      mark,
-      configs: configsInForce(mark.configs, head.config, this.#context.store.catalogue.compaction.tombstoneRetention),
+      label,
+      configs: configsInForce(label.configs, head.config, this.#context.store.catalogue.compaction.tombstoneRetention),
     };
   }
 
@@ -105,10 +105,10 @@ export class Directory {
     const { catalogue } = this.#context.store;
     const head = await catalogue.describe(key);
     if (head === undefined || !isTopicName(head.name)) return undefined;
-    const mark = markOf(head);
-    if (mark !== undefined) return this.topicOf(head, mark);
+    const label = labelOf(head);
+    if (label !== undefined) return this.topicOf(head, label);
     const second = await catalogue.describe(partitionName(head.name, 1));
-    const copy = second && markOf(second);
+    const copy = second && labelOf(second);
     if (copy?.head !== head.streamId) return this.topicOf(head);
     return this.topicOf(head, { topic: copy.topic, partitions: copy.partitions, configs: copy.configs });
   }

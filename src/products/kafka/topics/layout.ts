@@ -1,6 +1,6 @@
-/** How a topic is kept in streams: their names, and the mark in their metadata. */
+/** How a topic is kept in streams: their names, and the label in their metadata. */
 import type { StreamConfig, StreamDescription } from '../../../index.ts';
-import { TOPIC_MARK_FORMAT, TOPIC_MARK_KEY } from '../../../internal.ts';
+import { TOPIC_LABEL_FORMAT, TOPIC_LABEL_KEY } from '../../../internal.ts';
 import { KafkaError } from '../errors.ts';
 import { type Configs, SETTINGS, type Setting } from './stream-settings.ts';
 
@@ -9,8 +9,8 @@ export const PARTITIONS_MAX = 10_000;
 
 const LEGAL_NAME = /^(?!\.\.?$)[\w.-]{1,249}$/;
 
-/** Partition 0's mark decides. The others have copies, which stand in where a release up to 0.2.0 dropped it. */
-export interface Mark {
+/** Partition 0's label decides. The others have copies, which stand in where a release up to 0.2.0 dropped it. */
+export interface TopicLabel {
   /** The topic's name, so that metadata copied to another stream means nothing there. */
   readonly topic: string;
   readonly partitions: number;
@@ -37,27 +37,27 @@ export function partitionName(topic: string, index: number): string {
   return index === 0 ? topic : `${topic}@${index}`;
 }
 
-/** Of a stream that has a mark. */
+/** Of a stream that has a label. */
 export function partitionIndexOf(name: string): number {
   return Number(name.split('@')[1] ?? 0);
 }
 
-/** `undefined` also for anything under the mark's key that the listener cannot have written. */
-export function markOf({ name, config }: Pick<StreamDescription, 'name' | 'config'>): Mark | undefined {
-  const mark = config.metadata?.[TOPIC_MARK_KEY] as Partial<Mark> | null | undefined;
-  if (mark?.topic !== name.replace(/@[1-9]\d*$/, '')) return undefined;
-  const { partitions = 0, configs, unsettled = [], head } = mark;
+/** `undefined` also for anything under the label's key that the listener cannot have written. */
+export function labelOf({ name, config }: Pick<StreamDescription, 'name' | 'config'>): TopicLabel | undefined {
+  const label = config.metadata?.[TOPIC_LABEL_KEY] as Partial<TopicLabel> | null | undefined;
+  if (label?.topic !== name.replace(/@[1-9]\d*$/, '')) return undefined;
+  const { partitions = 0, configs, unsettled = [], head } = label;
   if (!Number.isInteger(partitions) || partitions < 1 || partitions > PARTITIONS_MAX) return undefined;
   if (!configs || Object.values(configs).some((value) => typeof value !== 'string')) return undefined;
-  if (name === mark.topic ? head !== undefined : !Number.isSafeInteger(head)) return undefined;
+  if (name === label.topic ? head !== undefined : !Number.isSafeInteger(head)) return undefined;
   const isSound = Array.isArray(unsettled) && unsettled.every((setting: Setting) => SETTINGS.includes(setting));
-  return isSound ? (mark as Mark) : undefined;
+  return isSound ? (label as TopicLabel) : undefined;
 }
 
-/** The stream's metadata with this mark. A topic that an ordinary stream can stand for needs none. */
-export function marked({ metadata }: Pick<StreamConfig, 'metadata'>, mark: Mark): object | null {
-  const entries = Object.entries(metadata ?? {}).filter(([key]) => key !== TOPIC_MARK_KEY);
-  const isPlain = mark.head === undefined && mark.partitions === 1 && Object.keys(mark.configs).length === 0;
-  if (!isPlain) entries.push([TOPIC_MARK_KEY, { format: TOPIC_MARK_FORMAT, ...mark }]);
+/** The stream's metadata with this label. A topic that an ordinary stream can stand for needs none. */
+export function labelled({ metadata }: Pick<StreamConfig, 'metadata'>, label: TopicLabel): object | null {
+  const entries = Object.entries(metadata ?? {}).filter(([key]) => key !== TOPIC_LABEL_KEY);
+  const isPlain = label.head === undefined && label.partitions === 1 && Object.keys(label.configs).length === 0;
+  if (!isPlain) entries.push([TOPIC_LABEL_KEY, { format: TOPIC_LABEL_FORMAT, ...label }]);
   return entries.length === 0 ? null : Object.fromEntries(entries);
 }

@@ -3,7 +3,7 @@ import type { Store, StreamDescription, StreamOptions } from '../../../index.ts'
 import { configOf } from '../../../internal.ts';
 import { KafkaError } from '../errors.ts';
 import type { StoredTopic } from './directory.ts';
-import { type Mark, marked, markOf, partitionName } from './layout.ts';
+import { type TopicLabel, labelled, labelOf, partitionName } from './layout.ts';
 
 /** Commands that run together share a sync. */
 const STEP_PARTITIONS = 64;
@@ -29,8 +29,8 @@ export class PartitionStreams {
   makeRoom(topic: string, from: number, to: number, validateOnly: boolean): Promise<void> {
     return this.#each(topic, from, to, async (name, stream) => {
       if (stream === undefined) return;
-      const mark = markOf(stream);
-      if (mark === undefined || !((await this.#isDeleted(mark)) || (await this.#isUnused(name)))) {
+      const label = labelOf(stream);
+      if (label === undefined || !((await this.#isDeleted(label)) || (await this.#isUnused(name)))) {
         const message = `a partition needs the name of the stream ${name}, which is not part of the topic`;
         throw new KafkaError('POLICY_VIOLATION', `${message}: delete that stream, or choose another topic name`);
       }
@@ -43,40 +43,40 @@ export class PartitionStreams {
     return this.#each(topic.name, 0, topic.partitionCount, (_, stream) => configOf({ ...stream?.config, ...settings }));
   }
 
-  /** Makes the partitions `from` to `to - 1` exist, with the topic's mark and these settings. */
+  /** Makes the partitions `from` to `to - 1` exist, with the topic's label and these settings. */
   provide(topic: StoredTopic, from: number, to: number, settings: StreamOptions = {}): Promise<void> {
     const { catalogue } = this.#store;
     return this.#each(topic.name, from, to, (name, stream) =>
       stream === undefined
-        ? catalogue.create(name, { ...topic.head.config, metadata: marked({}, copyOf(topic)) })
-        : catalogue.change(stream, (config) => ({ ...settings, metadata: marked(config, copyOf(topic)) })),
+        ? catalogue.create(name, { ...topic.head.config, metadata: labelled({}, copyOf(topic)) })
+        : catalogue.change(stream, (config) => ({ ...settings, metadata: labelled(config, copyOf(topic)) })),
     );
   }
 
-  /** Completes what partition 0's mark announces. */
+  /** Completes what partition 0's label announces. */
   async settle(topic: StoredTopic): Promise<void> {
-    const { unsettled, ...settled } = topic.mark;
+    const { unsettled, ...settled } = topic.label;
     if (unsettled === undefined || topic.partitionCount === 1) return;
     const settings = Object.fromEntries(unsettled.map((setting) => [setting, topic.head.config[setting] ?? null]));
     await this.provide(topic, 1, topic.partitionCount, settings);
-    await this.#mark(topic.head, settled);
+    await this.#setLabel(topic.head, settled);
   }
 
   /** Deletes those of the partitions `from` to `to - 1` that were made for the topic and have never had a record. */
   discardUnused(topic: StoredTopic, from: number, to: number): Promise<void> {
     return this.#each(topic.name, from, to, async (name, stream) => {
-      if (stream === undefined || (markOf(stream)?.head ?? stream.streamId) !== topic.head.streamId) return;
+      if (stream === undefined || (labelOf(stream)?.head ?? stream.streamId) !== topic.head.streamId) return;
       if (await this.#isUnused(name)) await this.#store.catalogue.deleteExactly(stream);
     });
   }
 
-  /** The marks tell what a crash leaves of this from what the application leaves when it deletes only partition 0. */
+  /** The labels tell what a crash leaves of this from what the application leaves when it deletes only partition 0. */
   async delete(topic: StoredTopic): Promise<void> {
     const { catalogue } = this.#store;
     const others = (action: (stream: StreamDescription) => Promise<unknown>): Promise<void> =>
       this.#each(topic.name, 1, topic.partitionCount, async (_, stream) => stream && action(stream));
     try {
-      await others((stream) => this.#mark(stream, { ...copyOf(topic), deleting: true }));
+      await others((stream) => this.#setLabel(stream, { ...copyOf(topic), deleting: true }));
       await catalogue.deleteExactly(topic.head);
     } finally {
       await others((stream) => this.concludeDeletion(stream));
@@ -85,14 +85,14 @@ export class PartitionStreams {
 
   /** A deletion has happened if partition 0 is gone. Otherwise it is called off. */
   async concludeDeletion(stream: StreamDescription): Promise<void> {
-    const mark = markOf(stream);
-    if (mark === undefined) return;
-    const { deleting, ...kept } = mark;
-    if (await this.#isDeleted(mark)) await this.#store.catalogue.deleteExactly(stream);
-    else if (deleting) await this.#mark(stream, kept);
+    const label = labelOf(stream);
+    if (label === undefined) return;
+    const { deleting, ...kept } = label;
+    if (await this.#isDeleted(label)) await this.#store.catalogue.deleteExactly(stream);
+    else if (deleting) await this.#setLabel(stream, kept);
   }
 
-  async #isDeleted({ deleting, topic, head }: Mark): Promise<boolean> {
+  async #isDeleted({ deleting, topic, head }: TopicLabel): Promise<boolean> {
     return deleting === true && (await this.#store.catalogue.describe(topic))?.streamId !== head;
   }
 
@@ -101,8 +101,8 @@ export class PartitionStreams {
     return stream === undefined || (await stream.info()).nextOffset === 0;
   }
 
-  #mark(stream: StreamDescription, mark: Mark): Promise<unknown> {
-    return this.#store.catalogue.change(stream, (config) => ({ metadata: marked(config, mark) }));
+  #setLabel(stream: StreamDescription, label: TopicLabel): Promise<unknown> {
+    return this.#store.catalogue.change(stream, (config) => ({ metadata: labelled(config, label) }));
   }
 
   /** Nothing is still running when it rejects. */
@@ -124,6 +124,6 @@ export class PartitionStreams {
   }
 }
 
-function copyOf({ name, mark, head }: StoredTopic): Mark {
-  return { topic: name, partitions: mark.partitions, configs: mark.configs, head: head.streamId };
+function copyOf({ name, label, head }: StoredTopic): TopicLabel {
+  return { topic: name, partitions: label.partitions, configs: label.configs, head: head.streamId };
 }

@@ -1,7 +1,7 @@
 /**
  * How far the log certainly reached: written at each clean close. A log that ends earlier was cut, where without the
- * mark it could have been written up to there. A log only grows, so that the mark stays true while the store is open
- * and after a crash; it counts for the log of its number alone.
+ * marker it could have been written up to there. A log only grows, so that the marker stays true while the store is
+ * open and after a crash; it counts for the log of its number alone.
  *
  * ```
  * blocks u, bytes u         of the log
@@ -20,28 +20,28 @@ import { BlockWriter, type ChainEnd, type FileIdentity } from './block-writer.ts
 import { ByteReader, PayloadError } from './byte-reader.ts';
 import { isRefusal, readFailure } from './failures.ts';
 import { FileWindow } from './file-window.ts';
-import { BLOCK_KIND, CLOSE_MARK_NAME } from './format.ts';
+import { BLOCK_KIND, CLOSE_MARKER_NAME } from './format.ts';
 import type { ManifestPlace } from './place.ts';
 
 const FIRST: ChainEnd = { sequence: 0, previous: 0n, position: 0 };
 const CHECKSUM_DIGITS = 16;
 
 /** Of the log of a number. */
-export type CloseMark = ChainEnd & { readonly fileNumber: number };
+export type CloseMarker = ChainEnd & { readonly fileNumber: number };
 
 /**
- * Makes the mark durable. All of the log up to there is. On a full disk the mark of before stays: a store can be closed
- * there, and what an older mark says is true as well.
+ * Makes the marker durable. All of the log up to there is. On a full disk the marker of before stays: a store can be
+ * closed there, and what an older marker says is true as well.
  */
-export async function writeCloseMark(place: ManifestPlace, mark: CloseMark): Promise<void> {
+export async function writeCloseMarker(place: ManifestPlace, marker: CloseMarker): Promise<void> {
   const { fileSystem, directory } = place;
-  const path = join(directory, CLOSE_MARK_NAME);
+  const path = join(directory, CLOSE_MARKER_NAME);
   try {
-    const bytes = encodeMark(place, mark);
+    const bytes = encodeMarker(place, marker);
     await replaceFile(fileSystem, path, (handle) => writeWhole(handle, bytes, 0));
     fileSystem.syncDirectorySync(directory);
   } catch (error) {
-    // The older mark stays here too; the next opening removes the temporary file.
+    // The older marker stays here too; the next opening removes the temporary file.
     if (isRefusal(error)) return;
     const failure = writeFailure(path, error);
     if (!isMillraceError(failure, 'ERR_MILLRACE_DISK_FULL')) throw failure;
@@ -49,7 +49,10 @@ export async function writeCloseMark(place: ManifestPlace, mark: CloseMark): Pro
   }
 }
 
-function encodeMark({ storeId }: ManifestPlace, { fileNumber, sequence, position, previous }: CloseMark): Uint8Array {
+function encodeMarker(
+  { storeId }: ManifestPlace,
+  { fileNumber, sequence, position, previous }: CloseMarker,
+): Uint8Array {
   const block = new BlockWriter({ kind: BLOCK_KIND.close, storeId, fileNumber }, FIRST);
   block.payload.unsigned(sequence);
   block.payload.unsigned(position);
@@ -58,16 +61,16 @@ function encodeMark({ storeId }: ManifestPlace, { fileNumber, sequence, position
 }
 
 /**
- * The mark for the log of a number. `undefined`: there is none, as of a store that was never closed, it is of another
+ * The marker for the log of a number. `undefined`: there is none, as of a store that was never closed, it is of another
  * log, or it is damaged, which costs nothing but what it would have told.
  */
-export async function readCloseMark(
+export async function readCloseMarker(
   { fileSystem, directory, storeId }: ManifestPlace,
   fileNumber: number,
-): Promise<CloseMark | undefined> {
+): Promise<CloseMarker | undefined> {
   let handle: FileHandle;
   try {
-    handle = await fileSystem.open(join(directory, CLOSE_MARK_NAME), { access: 'read' });
+    handle = await fileSystem.open(join(directory, CLOSE_MARKER_NAME), { access: 'read' });
   } catch (error) {
     if (isSystemError(error, 'ENOENT')) return undefined;
     throw readFailure(directory, error);

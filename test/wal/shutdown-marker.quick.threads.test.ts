@@ -9,11 +9,11 @@ import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import {
   CLEAN_VERSION,
-  cleanMarkName,
-  readCleanMark,
-  takeCleanMark,
-  writeCleanMark,
-} from '../../src/wal/clean-mark.ts';
+  shutdownMarkerName,
+  readShutdownMarker,
+  takeShutdownMarker,
+  writeShutdownMarker,
+} from '../../src/wal/shutdown-marker.ts';
 import type { LanePlace } from '../../src/wal/slot-files.ts';
 import { FormatPage } from '../support/format-page.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
@@ -38,72 +38,72 @@ async function withTemporaryDirectory(use: (directory: string) => void | Promise
   }
 }
 
-test('a mark is taken once, and tells where the lane goes on', async () =>
+test('a marker is taken once, and tells where the lane goes on', async () =>
   withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
-    await writeCleanMark(place, { start, flushed });
-    assert.deepEqual((await takeCleanMark(place, flushed))?.start, start);
-    assert.equal(await takeCleanMark(place, flushed), undefined);
+    await writeShutdownMarker(place, { start, flushed });
+    assert.deepEqual((await takeShutdownMarker(place, flushed))?.start, start);
+    assert.equal(await takeShutdownMarker(place, flushed), undefined);
   }));
 
-test('a mark of another store, lane or time is taken away and not believed', async () =>
+test('a marker of another store, lane or time is taken away and not believed', async () =>
   withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
     const write = async (): Promise<void> => {
-      await writeCleanMark(place, { start, flushed });
+      await writeShutdownMarker(place, { start, flushed });
     };
     await write();
-    assert.equal(await takeCleanMark({ ...place, storeId: new Uint8Array(16) }, flushed), undefined);
+    assert.equal(await takeShutdownMarker({ ...place, storeId: new Uint8Array(16) }, flushed), undefined);
     await write();
     const later = { slotSequence: 12, blockSequence: 95 };
-    assert.equal(await takeCleanMark(place, later), undefined);
-    assert.equal(existsSync(join(directory, cleanMarkName(0))), false);
+    assert.equal(await takeShutdownMarker(place, later), undefined);
+    assert.equal(existsSync(join(directory, shutdownMarkerName(0))), false);
   }));
 
-test('a mark that does not go on with the block after the flushed one is not believed', async () =>
+test('a marker that does not go on with the block after the flushed one is not believed', async () =>
   withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
     for (const blockSequence of [89, 91, 2 ** 60]) {
-      await writeCleanMark(place, { start: { ...start, blockSequence }, flushed });
-      assert.equal(await takeCleanMark(place, flushed), undefined, `block ${blockSequence}`);
+      await writeShutdownMarker(place, { start: { ...start, blockSequence }, flushed });
+      assert.equal(await takeShutdownMarker(place, flushed), undefined, `block ${blockSequence}`);
     }
   }));
 
-test('a mark with any bit flipped, or cut at any length, is not believed', async () =>
+test('a marker with any bit flipped, or cut at any length, is not believed', async () =>
   withTemporaryDirectory(async (directory) => {
     const place = placeIn(directory);
-    const path = join(directory, cleanMarkName(0));
-    await writeCleanMark(place, { start, flushed });
+    const path = join(directory, shutdownMarkerName(0));
+    await writeShutdownMarker(place, { start, flushed });
     const whole = readFileSync(path);
     for (let bit = 0; bit < whole.length * 8; bit += 1) {
       const damaged = Buffer.from(whole);
       damaged[bit >>> 3] = (damaged[bit >>> 3] as number) ^ (1 << (bit & 7));
       writeFileSync(path, damaged);
-      assert.equal(await takeCleanMark(place, flushed), undefined, `bit ${bit}`);
+      assert.equal(await takeShutdownMarker(place, flushed), undefined, `bit ${bit}`);
     }
     for (let length = 0; length < whole.length; length += 1) {
       writeFileSync(path, whole.subarray(0, length));
-      assert.equal(await takeCleanMark(place, flushed), undefined, `length ${length}`);
+      assert.equal(await takeShutdownMarker(place, flushed), undefined, `length ${length}`);
     }
   }));
 
-test('a mark that was taken stays away after a power loss, and one that was written stays', async () => {
+test('a marker that was taken stays away after a power loss, and one that was written stays', async () => {
   const disk = new SimulatedDisk({ directories: ['lane'] });
   const cutPower = (live: SimulatedDisk): SimulatedDisk =>
     SimulatedDisk.afterPowerLoss(live.snapshot(), { ...survivingPages(() => true), name: () => false });
   const laneOn = (fileSystem: SimulatedDisk): LanePlace => ({ ...placeIn('lane'), fileSystem });
-  await writeCleanMark(laneOn(disk), { start, flushed });
+  await writeShutdownMarker(laneOn(disk), { start, flushed });
   const written = cutPower(disk);
-  assert.deepEqual((await takeCleanMark(laneOn(written), flushed))?.start, start);
-  assert.equal(readCleanMark(laneOn(cutPower(written)), flushed), undefined);
+  assert.deepEqual((await takeShutdownMarker(laneOn(written), flushed))?.start, start);
+  assert.equal(readShutdownMarker(laneOn(cutPower(written)), flushed), undefined);
 });
 
-test('the page of the WAL format names every field of a mark, where it is written', async () =>
+test('the page of the WAL format names every field of a marker, where it is written', async () =>
   withTemporaryDirectory(async (directory) => {
-    await writeCleanMark({ ...placeIn(directory), lane: 3 }, { start, flushed });
-    const bytes = readFileSync(join(directory, cleanMarkName(3)));
+    await writeShutdownMarker({ ...placeIn(directory), lane: 3 }, { start, flushed });
+    const bytes = readFileSync(join(directory, shutdownMarkerName(3)));
     const page = new FormatPage(readFileSync(new URL('../../docs/internals/formats/wal.md', import.meta.url), 'utf8'));
-    const rows = page.rows('Clean mark');
+    const rows = page.rows('Shutdown marker');
     const valueAt = (at: number, length: number): unknown => {
       if (length === 16) return bytes.subarray(at, at + length);
       return length === 8 ? bytes.readBigUInt64LE(at) : bytes.readUIntLE(at, length);
@@ -120,22 +120,22 @@ test('the page of the WAL format names every field of a mark, where it is writte
       'flushed block sequence': BigInt(flushed.blockSequence + 1),
       checksum: xxh64(bytes.subarray(0, 56)),
     });
-    assert.equal(page.table('Clean mark').end, bytes.length);
+    assert.equal(page.table('Shutdown marker').end, bytes.length);
   }));
 
-test('closing leaves a mark, opening takes it, and what is appended then survives without another close', async () =>
+test('closing leaves a marker, opening takes it, and what is appended then survives without another close', async () =>
   withTemporaryDirectory(async (directory) => {
     const options = { wal: { slots: 2, slotBytes: 65_536 } };
     const live = join(directory, 'live');
     const crashed = join(directory, 'crashed');
-    const mark = join(live, 'wal', cleanMarkName(0));
+    const marker = join(live, 'wal', shutdownMarkerName(0));
     const first = await open({ dir: live, ...options });
     await (await first.stream('s')).append('before');
     await first.close();
-    assert.equal(existsSync(mark), true);
+    assert.equal(existsSync(marker), true);
 
     const second = await open({ dir: live, ...options });
-    assert.equal(existsSync(mark), false);
+    assert.equal(existsSync(marker), false);
     assert.equal(await (await second.stream('s')).append('after'), 1);
     // What a kill right now would leave behind.
     cpSync(live, crashed, { recursive: true });

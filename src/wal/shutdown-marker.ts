@@ -1,6 +1,6 @@
 /**
- * The clean mark of a lane: written when a store is closed with its whole log in segments, and when the files of a lane
- * are about to be made; removed before the next write to the log. While it is there the slot files hold nothing to
+ * The shutdown marker of a lane: written when a store is closed with its whole log in segments, and when the files of a
+ * lane are about to be made; removed before the next write to the log. While it is there the slot files hold nothing to
  * recover, and opening need not read them. In case its removal was lost, it counts only while the place of that next
  * write is untouched.
  *
@@ -28,68 +28,72 @@ import { claimedSlotGeneration } from './scan.ts';
 import { existingGeometry, type LanePlace, slotFileName } from './slot-files.ts';
 
 export const CLEAN_MAGIC = 0x4c43524d;
-export const CLEAN_VERSION: number = SINGLE_VERSIONS.cleanMark;
+export const CLEAN_VERSION: number = SINGLE_VERSIONS.shutdownMarker;
 export const CLEAN_BYTES = 64;
 const CHECKED_BYTES = 56;
 const START = 24;
 const FLUSHED = 40;
 const SEARCH_BYTES: number = 64 * PAGE_BYTES;
 
-export interface MarkPlace extends LanePlace {
-  /** Check the mark against every page of every slot file. */
+export interface MarkerPlace extends LanePlace {
+  /** Check the marker against every page of every slot file. */
   readonly salvage?: boolean;
 }
 
-export interface CleanMark {
+export interface ShutdownMarker {
   readonly start: LaneStart;
   readonly flushed: LaneStart;
 }
 
-export function cleanMarkName(lane: number): string {
+export function shutdownMarkerName(lane: number): string {
   return `lane-${String(lane).padStart(3, '0')}.clean`;
 }
 
-export function isCleanMarkName(name: string): boolean {
+export function isShutdownMarkerName(name: string): boolean {
   return /^lane-\d{3}\.clean$/.test(name);
 }
 
-/** Writes the mark whole and durably. Nothing may be written to the lane's log afterwards. */
-export function writeCleanMark({ fileSystem, directory, storeId, lane }: LanePlace, mark: CleanMark): Promise<void> {
+/** Writes the marker whole and durably. Nothing may be written to the lane's log afterwards. */
+export function writeShutdownMarker(
+  { fileSystem, directory, storeId, lane }: LanePlace,
+  marker: ShutdownMarker,
+): Promise<void> {
   const bytes = new Uint8Array(CLEAN_BYTES);
   const view = viewOf(bytes);
   view.setUint32(0, CLEAN_MAGIC, true);
   view.setUint16(4, CLEAN_VERSION, true);
   view.setUint16(6, lane, true);
   bytes.set(storeId, 8);
-  writeSequences(view, START, mark.start);
-  writeSequences(view, FLUSHED, mark.flushed);
+  writeSequences(view, START, marker.start);
+  writeSequences(view, FLUSHED, marker.flushed);
   view.setBigUint64(CHECKED_BYTES, xxh64(bytes.subarray(0, CHECKED_BYTES)), true);
-  return changeFile(fileSystem, { type: 'replace', path: join(directory, cleanMarkName(lane)), bytes });
+  return changeFile(fileSystem, { type: 'replace', path: join(directory, shutdownMarkerName(lane)), bytes });
 }
 
 /**
- * The mark; `undefined` when there is none that holds. A mark that is damaged or of another time only costs the reading
- * that it would have saved.
+ * The marker; `undefined` when there is none that holds. A marker that is damaged or of another time only costs the
+ * reading that it would have saved.
  */
-export function readCleanMark(place: MarkPlace, flushed: LaneStart): CleanMark | undefined {
-  const mark = matchingMark(place, flushed);
-  return mark === undefined || isWritten(place, mark.start) ? undefined : mark;
+export function readShutdownMarker(place: MarkerPlace, flushed: LaneStart): ShutdownMarker | undefined {
+  const marker = matchingMarker(place, flushed);
+  return marker === undefined || isWritten(place, marker.start) ? undefined : marker;
 }
 
-/** Whether the log was written although its mark is still there. */
-export function hasStaleMark(place: MarkPlace, flushed: LaneStart): boolean {
-  const mark = matchingMark(place, flushed);
-  return mark !== undefined && isWritten(place, mark.start);
+/** Whether the log was written although its marker is still there. */
+export function hasStaleMarker(place: MarkerPlace, flushed: LaneStart): boolean {
+  const marker = matchingMarker(place, flushed);
+  return marker !== undefined && isWritten(place, marker.start);
 }
 
-/** If a mark holds, a check that it still does, which reads only the header that the next write would start with. */
-export function watchCleanMark(place: LanePlace, flushed: LaneStart): (() => boolean) | undefined {
+/** If a marker holds, a check that it still does, which reads only the header that the next write would start with. */
+export function watchShutdownMarker(place: LanePlace, flushed: LaneStart): (() => boolean) | undefined {
   const { fileSystem, directory, lane } = place;
-  const start = readCleanMark(place, flushed)?.start;
+  const start = readShutdownMarker(place, flushed)?.start;
   if (start === undefined) return undefined;
   const [path] = filesToSearch(place, start);
   return () => {
-    if (path === undefined || fileSystem.statSync(join(directory, cleanMarkName(lane))) === undefined) return false;
+    if (path === undefined || fileSystem.statSync(join(directory, shutdownMarkerName(lane))) === undefined)
+      return false;
     const page = new Uint8Array(PAGE_BYTES);
     readFileAtSync(fileSystem, path, page, FIRST_BLOCK_POSITION);
     return !(claimedSlotGeneration(page, FIRST_BLOCK_POSITION, place, 0) >= start.slotSequence);
@@ -97,11 +101,11 @@ export function watchCleanMark(place: LanePlace, flushed: LaneStart): (() => boo
 }
 
 /** A lane acknowledges nothing before the first block of the slot generation `start` is durable. */
-function isWritten(place: MarkPlace, start: LaneStart): boolean {
+function isWritten(place: MarkerPlace, start: LaneStart): boolean {
   return filesToSearch(place, start).some((path) => hasHeaderFrom(place, path, start));
 }
 
-function filesToSearch({ fileSystem, directory, lane, salvage }: MarkPlace, start: LaneStart): string[] {
+function filesToSearch({ fileSystem, directory, lane, salvage }: MarkerPlace, start: LaneStart): string[] {
   const geometry = existingGeometry(fileSystem, directory, lane);
   if (geometry === undefined) return [];
   return Array.from({ length: salvage === true ? geometry.slots : 1 }, (_, index) =>
@@ -110,7 +114,7 @@ function filesToSearch({ fileSystem, directory, lane, salvage }: MarkPlace, star
 }
 
 /** The first header may be corrupt, so the search goes on to an older header, or to a read that ends in zeros. */
-function hasHeaderFrom(place: MarkPlace, path: string, start: LaneStart): boolean {
+function hasHeaderFrom(place: MarkerPlace, path: string, start: LaneStart): boolean {
   const { fileSystem, salvage = false } = place;
   for (let from = FIRST_BLOCK_POSITION; ;) {
     const isFirst = from === FIRST_BLOCK_POSITION;
@@ -133,42 +137,42 @@ function hasHeaderFrom(place: MarkPlace, path: string, start: LaneStart): boolea
   }
 }
 
-function matchingMark(place: LanePlace, flushed: LaneStart): CleanMark | undefined {
+function matchingMarker(place: LanePlace, flushed: LaneStart): ShutdownMarker | undefined {
   const { fileSystem, directory, storeId, lane } = place;
-  const path = join(directory, cleanMarkName(lane));
+  const path = join(directory, shutdownMarkerName(lane));
   if (fileSystem.statSync(path) === undefined) return undefined;
   const bytes = new Uint8Array(CLEAN_BYTES);
   const count = readFileAtSync(fileSystem, path, bytes);
   const view = viewOf(bytes);
-  const mark = parseCleanMark(view);
+  const marker = parseShutdownMarker(view);
   const holds =
     count === CLEAN_BYTES &&
     view.getUint32(0, true) === CLEAN_MAGIC &&
-    mark.version === CLEAN_VERSION &&
-    mark.lane === lane &&
-    bytesEqual(mark.storeId, storeId) &&
-    mark.sound &&
-    mark.flushed.slotSequence === flushed.slotSequence &&
-    mark.flushed.blockSequence === flushed.blockSequence &&
-    mark.start.slotSequence > flushed.slotSequence &&
-    mark.start.blockSequence === flushed.blockSequence + 1;
-  return holds ? { start: mark.start, flushed: mark.flushed } : undefined;
+    marker.version === CLEAN_VERSION &&
+    marker.lane === lane &&
+    bytesEqual(marker.storeId, storeId) &&
+    marker.sound &&
+    marker.flushed.slotSequence === flushed.slotSequence &&
+    marker.flushed.blockSequence === flushed.blockSequence &&
+    marker.start.slotSequence > flushed.slotSequence &&
+    marker.start.blockSequence === flushed.blockSequence + 1;
+  return holds ? { start: marker.start, flushed: marker.flushed } : undefined;
 }
 
-/** Takes the mark away, durably, and returns it as `readCleanMark` does. */
-export async function takeCleanMark(place: MarkPlace, flushed: LaneStart): Promise<CleanMark | undefined> {
+/** Takes the marker away, durably, and returns it as `readShutdownMarker` does. */
+export async function takeShutdownMarker(place: MarkerPlace, flushed: LaneStart): Promise<ShutdownMarker | undefined> {
   const { fileSystem, directory, lane } = place;
-  const path = join(directory, cleanMarkName(lane));
+  const path = join(directory, shutdownMarkerName(lane));
   if (fileSystem.statSync(path) === undefined) return undefined;
-  const mark = readCleanMark(place, flushed);
+  const marker = readShutdownMarker(place, flushed);
   await changeFile(fileSystem, { type: 'remove', path });
-  // Until the removal is durable, a power loss could bring the mark back in front of a log with records.
+  // Until the removal is durable, a power loss could bring the marker back in front of a log with records.
   await changeFile(fileSystem, { type: 'syncDirectory', path: directory });
-  return mark;
+  return marker;
 }
 
-/** The fields of a mark, believed or not. */
-export interface CleanMarkFields extends CleanMark {
+/** The fields of a marker, believed or not. */
+export interface ShutdownMarkerFields extends ShutdownMarker {
   readonly version: number;
   readonly lane: number;
   readonly storeId: Uint8Array;
@@ -176,9 +180,9 @@ export interface CleanMarkFields extends CleanMark {
   readonly sound: boolean;
 }
 
-/** `view` has the `CLEAN_BYTES` of a mark. */
-export function parseCleanMark(view: DataView): CleanMarkFields {
-  assert(view.byteLength === CLEAN_BYTES, 'a mark is read whole');
+/** `view` has the `CLEAN_BYTES` of a marker. */
+export function parseShutdownMarker(view: DataView): ShutdownMarkerFields {
+  assert(view.byteLength === CLEAN_BYTES, 'a marker is read whole');
   const bytes = new Uint8Array(view.buffer, view.byteOffset, CLEAN_BYTES);
   return {
     version: view.getUint16(4, true),

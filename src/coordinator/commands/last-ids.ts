@@ -3,7 +3,7 @@ import { invalid } from '../../errors/argument-checks.ts';
 import { PUBLISHERS_MAX } from '../../limits/limits.ts';
 import { expiredProducers, EXPIRY_MARKER } from '../../record/producer-expiry.ts';
 import { isTransientPublisher } from '../../record/tracking-eviction.ts';
-import type { PublisherClaim, PublisherMark } from '../runs.ts';
+import type { PublisherClaim, LastPublished } from '../runs.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';
@@ -11,9 +11,9 @@ import { checkInteger, checkTrackingReference } from './checks.ts';
 /** Of one stream in one commit. The next commits forget the rest. */
 export const EXPIRED_AT_ONCE = 1_024;
 
-export class PublisherMarks {
+export class LastIds {
   readonly #stream: StreamRow;
-  readonly #moved: Map<string, PublisherMark> = new Map();
+  readonly #moved: Map<string, LastPublished> = new Map();
 
   constructor(stream: StreamRow) {
     this.#stream = stream;
@@ -29,9 +29,9 @@ export class PublisherMarks {
       seen.add(reference);
     }
     return claims.every(({ reference, previousId, firstId }) => {
-      const mark = this.#moved.get(reference) ?? this.#stream.publishers.get(reference);
-      if (firstId !== undefined) return (mark?.publishingId ?? -1) < firstId;
-      return mark?.publishingId === previousId;
+      const lastPublished = this.#moved.get(reference) ?? this.#stream.publishers.get(reference);
+      if (firstId !== undefined) return (lastPublished?.publishingId ?? -1) < firstId;
+      return lastPublished?.publishingId === previousId;
     });
   }
 
@@ -50,7 +50,7 @@ export class PublisherMarks {
   events(now: number): StateEvent[] {
     if (this.#moved.size === 0) return [];
     const expired = this.#expire(now);
-    const marks = [...this.#moved].map(([reference, mark]) => ({ reference, ...mark }));
+    const marks = [...this.#moved].map(([reference, lastPublished]) => ({ reference, ...lastPublished }));
     const { streamId } = this.#stream;
     return [{ type: 'publishersMarked', streamId, marks, forgotten: [...expired, ...this.#leastRecent(expired)] }];
   }

@@ -6,13 +6,13 @@ import { test, type TestContext } from 'node:test';
 import { PAGE_BYTES } from '../../src/base/bytes.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
 import { open, restore, type Store } from '../../src/index.ts';
-import { cleanMarkName } from '../../src/wal/clean-mark.ts';
+import { shutdownMarkerName } from '../../src/wal/shutdown-marker.ts';
 import { slotFileName } from '../../src/wal/slot-files.ts';
 import { openReader } from '../support/stepped-reader.ts';
 import { copyOpenStore, numbered, SMALL_WAL, StoreFolder, texts } from '../support/test-store.ts';
 
 const wal = { ...SMALL_WAL, flushInterval: 3_600_000 };
-const MARK = join('wal', cleanMarkName(0));
+const MARKER = join('wal', shutdownMarkerName(0));
 /** Of the slot generation after the first close. */
 const SLOT = join('wal', slotFileName(0, 1));
 
@@ -37,7 +37,7 @@ async function closedStore(t: TestContext, slotBytes: number = SMALL_WAL.slotByt
     const stream = await (await copy.open({ wal: { ...wal, slotBytes } })).stream(name);
     for (const value of values) await stream.append(value);
     const dir = copy.kill();
-    cpSync(folder.path(MARK), join(dir, MARK));
+    cpSync(folder.path(MARKER), join(dir, MARKER));
     return dir;
   };
   return { folder, killedRun };
@@ -95,7 +95,7 @@ for (const block of [0, 2]) {
       writeFileSync(join(dir, SLOT), damaged);
       await assert.rejects(folder.open({ dir }), { code: 'ERR_MILLRACE_WAL_CORRUPT' });
       assert.ok(readFileSync(join(dir, SLOT)).equals(damaged));
-      cpSync(folder.path(MARK), join(dir, MARK));
+      cpSync(folder.path(MARKER), join(dir, MARKER));
       const store = await folder.open({ dir, salvage: true });
       assert.deepEqual(await read(store, 'a'), ['old', ...numbered(6).toSpliced(block, 1)]);
       await store.close();

@@ -9,9 +9,9 @@ import { isSystemError } from '../../base/system-error.ts';
 import { writeFailure } from '../../errors/write-failure.ts';
 
 /** Empty. */
-const PAUSE_MARK_NAME = 'COMPACTION-PAUSED';
+const PAUSE_MARKER_NAME = 'COMPACTION-PAUSED';
 
-export class PauseMark {
+export class PauseMarker {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
 
@@ -35,7 +35,7 @@ export class PauseMark {
   }
 
   get #path(): string {
-    return join(this.#directory, PAUSE_MARK_NAME);
+    return join(this.#directory, PAUSE_MARKER_NAME);
   }
 
   async #make(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * The file `SENT`: at one position of its manifest and WAL, this directory held no edit that a certain point lacks.
- * Any later change moves the position, whichever release makes it. A mark that is stale, torn or missing therefore
+ * Any later change moves the position, whichever release makes it. A marker that is stale, torn or missing therefore
  * only makes the directory seem to have changes of its own, and so it is overwritten in place.
  */
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ export interface Position {
   readonly blocks: number;
 }
 
-export interface SentMark extends Position {
+export interface SentMarker extends Position {
   /** See `Terms`. */
   readonly history: string | undefined;
   /** The point and its checksum; 0 and none for a new store that has had no edit. */
@@ -47,33 +47,36 @@ export function blocksOf({ lanes }: State, ends: readonly (readonly [lane: numbe
   return [...all.values()].reduce((sum, end) => sum + end, 0);
 }
 
-export function isAt(mark: Position | undefined, { manifest, blocks }: Position): boolean {
-  return mark?.manifest === manifest && mark.blocks === blocks;
+export function isAt(marker: Position | undefined, { manifest, blocks }: Position): boolean {
+  return marker?.manifest === manifest && marker.blocks === blocks;
 }
 
-export function readSentMark(fileSystem: FileSystem, root: string): SentMark | undefined {
+export function readSentMarker(fileSystem: FileSystem, root: string): SentMarker | undefined {
   const [path, bytes] = [join(root, SENT_FILE), Buffer.alloc(FILE_BYTES)];
   if (fileSystem.statSync(path) === undefined) return undefined;
   readFileAtSync(fileSystem, path, bytes);
   const body = bytes.subarray(CHECKSUM_DIGITS);
   const isIntact = bytes.toString('latin1', 0, CHECKSUM_DIGITS) === checksumOf(body);
-  return isIntact ? (JSON.parse(String(body)) as SentMark) : undefined;
+  return isIntact ? (JSON.parse(String(body)) as SentMarker) : undefined;
 }
 
-/** A mark without a `writer` is synced, because it is also the right to take the store's objects over. */
-export function writeSentMark(fileSystem: FileSystem, root: string, mark: SentMark): Promise<void> {
+/** A marker without a `writer` is synced, because it is also the right to take the store's objects over. */
+export function writeSentMarker(fileSystem: FileSystem, root: string, marker: SentMarker): Promise<void> {
   const path = join(root, SENT_FILE);
-  const body = Buffer.from(flat(JSON.stringify(mark).padEnd(FILE_BYTES - CHECKSUM_DIGITS)));
+  const body = Buffer.from(flat(JSON.stringify(marker).padEnd(FILE_BYTES - CHECKSUM_DIGITS)));
   const bytes = Buffer.concat([Buffer.from(flat(checksumOf(body))), body]);
-  return changeFile(fileSystem, { type: 'overwrite', path, bytes, syncs: mark.writer === undefined });
+  return changeFile(fileSystem, { type: 'overwrite', path, bytes, syncs: marker.writer === undefined });
 }
 
 /** Tells the next opening that another writer has gone on. `latest` may not be written yet. Never rejects. */
-export async function markBehind(fileSystem: FileSystem, root: string, latest?: SentMark): Promise<void> {
-  // No directory is at this position, so it says as much as a missing mark.
-  const none: SentMark = { manifest: '', blocks: 0, history: undefined, number: -1, point: undefined, writer: {} };
+export async function markBehind(fileSystem: FileSystem, root: string, latest?: SentMarker): Promise<void> {
+  // No directory is at this position, so it says as much as a missing marker.
+  const none: SentMarker = { manifest: '', blocks: 0, history: undefined, number: -1, point: undefined, writer: {} };
   try {
-    await writeSentMark(fileSystem, root, { ...(latest ?? readSentMark(fileSystem, root) ?? none), isBehind: true });
+    await writeSentMarker(fileSystem, root, {
+      ...(latest ?? readSentMarker(fileSystem, root) ?? none),
+      isBehind: true,
+    });
   } catch {
     // As on a full disk.
   }
