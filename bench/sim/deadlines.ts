@@ -5,7 +5,7 @@
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 
 interface Obligation {
-  /** Counts deletions: those of one moment come before or after a claim all the same. */
+  /** Counts deletions: those of one moment come before or after a lease all the same. */
   readonly order: number;
   readonly streamId: number;
   readonly by: number;
@@ -37,14 +37,14 @@ export class DeadlineWatch {
     }
   }
 
-  /** A job that claims its inputs now leaves out what has died so far. */
-  claimed(): number {
+  /** A job that leases its inputs now leaves out what has died so far. */
+  leased(): number {
     return this.#order;
   }
 
-  /** What died in the inputs since the claim is in those outputs that hold runs of its stream. */
-  replaced(inputKeys: readonly string[], outputs: readonly Replacement[], claim: number): void {
-    const late = inputKeys.flatMap((key) => (this.#open.get(key) ?? []).filter(({ order }) => order > claim));
+  /** What died in the inputs since the lease began is in those outputs that hold runs of its stream. */
+  replaced(inputKeys: readonly string[], outputs: readonly Replacement[], lease: number): void {
+    const late = inputKeys.flatMap((key) => (this.#open.get(key) ?? []).filter(({ order }) => order > lease));
     if (late.length === 0) return;
     for (const { key, runs } of outputs) {
       const streams = new Set(runs.map(({ streamId }) => streamId));

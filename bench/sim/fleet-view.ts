@@ -30,10 +30,10 @@ export class FleetView {
   #factsOf(object: ObjectRow): ObjectFacts {
     const { bytes, generation, committedAt, rewriteBy, liveRuns, liveBytes, jobId } = object;
     const before = this.#known.get(object.number);
-    const claimed = jobId !== undefined;
+    const leased = jobId !== undefined;
     if (before?.liveRuns === liveRuns) {
-      if (before.claimed === claimed && before.rewriteBy === rewriteBy) return before;
-      return { ...before, claimed, rewriteBy };
+      if (before.leased === leased && before.rewriteBy === rewriteBy) return before;
+      return { ...before, leased, rewriteBy };
     }
     const facts = runFacts(runsOfObject(this.#state, object), this.#configs, this.#settings.expiryBucket);
     const key = keyOf(object);
@@ -44,7 +44,7 @@ export class FleetView {
       generation,
       committedAt,
       lastTimestamp: object.lastTimestamp,
-      claimed,
+      leased,
       rewriteBy,
       liveRuns,
       liveBytes,

@@ -15,7 +15,7 @@ import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import { commitJob } from '../../src/coordinator/commands/commit-job.ts';
 import { commitObject } from '../../src/coordinator/commands/commit-object.ts';
 import type { Decision } from '../../src/coordinator/commands/decision.ts';
-import { claimJob } from '../../src/coordinator/commands/job-commands.ts';
+import { leaseJob } from '../../src/coordinator/commands/job-commands.ts';
 import { confirmDeleted, expire, reserveObjects } from '../../src/coordinator/commands/object-commands.ts';
 import { createStream } from '../../src/coordinator/commands/create-streams.ts';
 import { trimStream } from '../../src/coordinator/commands/stream-commands.ts';
@@ -59,8 +59,8 @@ interface Work {
   readonly readBytes: number;
   readonly reads: RequestCounts;
   readonly writers: RewriteRequests['writers'];
-  /** Place of the claim among the deletions. */
-  readonly claim: number;
+  /** Place of the lease among the deletions. */
+  readonly lease: number;
 }
 
 /** Simulated time begins here, so that days begin with it. */
@@ -182,7 +182,7 @@ export class Fleet {
       if (steps.length === 0) steps.push(...(this.#waiting.pop() ?? []));
       plan = steps.shift();
       if (plan === undefined) return;
-      job = this.#run(claimJob(this.#state, 'worker', plan, LEASE, '1'));
+      job = this.#run(leaseJob(this.#state, 'worker', plan, LEASE, '1'));
     }
     const work = this.#rewrite(job, String(plan?.hints?.['reason'] ?? ''));
     this.#running += 1;
@@ -199,14 +199,14 @@ export class Fleet {
     const outputs = modelOutputs(job, layout, keys, (streamId) => this.#streams[streamId - 1]!.keys);
     const { reads, readBytes, writers } = rewriteRequests(layout, job.inputs, this.#options.settings.jobBytes);
     const { dropped } = layout;
-    return { job, reason, outputs, dropped, readBytes, reads, writers, claim: this.deadlines.claimed() };
+    return { job, reason, outputs, dropped, readBytes, reads, writers, lease: this.deadlines.leased() };
   }
 
-  #finish({ job, reason, outputs, dropped, readBytes, reads, writers, claim }: Work, range: JobPlan['range']): void {
+  #finish({ job, reason, outputs, dropped, readBytes, reads, writers, lease }: Work, range: JobPlan['range']): void {
     const { measures } = this;
     this.#run(commitJob(this.#state, { jobId: job.jobId, token: job.token, outputs, dropped, range }));
     const inputKeys = job.inputs.map(({ key }) => key);
-    this.deadlines.replaced(inputKeys, outputs, claim);
+    this.deadlines.replaced(inputKeys, outputs, lease);
     let writtenBytes = 0;
     for (const [index, { bytes }] of outputs.entries()) {
       writtenBytes += bytes;

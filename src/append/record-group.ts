@@ -159,7 +159,7 @@ class StagedGroup implements RecordGroup {
       let most = length - index;
       if (published !== undefined) {
         const first = (published.tag.publishingId = published.publishingIds[index] as number);
-        // A shared store claims ids by ranges.
+        // A shared store notes pending ids by ranges.
         if (published.publishingIds[length - 1] !== first + most - 1) most = 1;
       }
       seek(cursor, this.#heldFrom !== undefined);

@@ -34,7 +34,7 @@ export async function withTarget<T>(
   const target = toDirectory('backup target', given);
   const component = componentOf(target);
   const lock =
-    typeof target === 'string' && access !== 'read' ? await claim(resolve(target), access.writtenBy) : undefined;
+    typeof target === 'string' && access !== 'read' ? await lockTarget(resolve(target), access.writtenBy) : undefined;
   try {
     const objects = await openTarget(target, component, lock);
     try {
@@ -73,7 +73,7 @@ function openTarget(
   return Promise.resolve(new DirectoryObjectStore({ root: resolve(target), fileSystem, syncDirectory }));
 }
 
-async function claim(root: string, store: string): Promise<FencedLock> {
+async function lockTarget(root: string, store: string): Promise<FencedLock> {
   try {
     refuseInside(root);
     const made: string[] = [];

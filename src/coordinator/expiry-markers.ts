@@ -52,7 +52,7 @@ export async function markExpiry(
 ): Promise<(() => Promise<void>) | undefined> {
   const find = () => unlessGone(coordinator.findRuns(streamId, offset, ONE_RUN), undefined);
   const found = await find();
-  // Truncated since the claim: the offset may be that of a newer record.
+  // Truncated since the lease began: the offset may be that of a newer record.
   if (found?.runs[0] === undefined || !inputKeys.has(found.runs[0].objectKey)) return undefined;
   const mark = async (replaced: readonly Marker[]): Promise<void> =>
     store(coordinator, streamId, replaced, [`${EXPIRY}${offset}:${await coordinator.coordinatorTime()}`, offset]);

@@ -9,7 +9,7 @@ export interface CommitRun extends SegmentRun {
    * Publishers whose records the run holds, each once. The run is refused when one of them has published meanwhile
    * through somebody else.
    */
-  readonly publishers?: readonly PublisherClaim[];
+  readonly publishers?: readonly PendingLastId[];
 }
 
 /** A publisher's latest record. */
@@ -29,7 +29,7 @@ export interface NotedLastPublished extends LastPublished {
 export type NotedIds = readonly [from: number, to: number];
 
 /** Moves a publisher's last id from the id that the writer knows of to that of its latest record in a run. */
-export interface PublisherClaim extends LastPublished {
+export interface PendingLastId extends LastPublished {
   readonly reference: string;
   /** The publisher's last id before this run; `undefined`: it had none. */
   readonly previousId: number | undefined;

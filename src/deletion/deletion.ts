@@ -75,7 +75,7 @@ export class Upkeep {
     return consumers.repair(occasion, {
       failed: this.#retention.task.failed,
       edit: async (change) => {
-        // A standby would claim the replica's target for it.
+        // A standby would take a term in the replica's target for it.
         if (replica?.isStandby !== true) await change();
         else void new Promise<void>((resolve) => replica.gate.whenOpened(resolve)).then(change);
       },

@@ -24,7 +24,7 @@ import type { InlineFlushes } from './inline-flushes.ts';
 import { codecsIn, logStartsOf } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
 import { commitLocalBatches, splitsOf, type LocalBatch } from './local-batches.ts';
-import { type LocalClaims, withClaims } from './local-claims.ts';
+import { type LocalPendingIds, withPendingIds } from './local-pending-ids.ts';
 import { ReservedKeys } from './reserved-keys.ts';
 import { type PackedSegment, unpackSegment } from './segment-message.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
@@ -53,7 +53,7 @@ export interface FlushLane {
 
 /** What is still to be committed of a slot generation whose offsets the coordinator assigns. */
 export interface LocalSlotGeneration {
-  readonly claims: LocalClaims;
+  readonly pendingIds: LocalPendingIds;
   /** In log order. */
   readonly batches: readonly LocalBatch[];
   readonly kept: FlushJob['kept'];
@@ -355,7 +355,7 @@ export class FlushScheduler {
     const { coordinator, relative } = this.#options;
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
     const { objectKey: key, bytes, checksum, runs, truncations } = segment;
-    const { claims, batches = [] } = this.#options.local?.(slot) ?? {};
+    const { pendingIds, batches = [] } = this.#options.local?.(slot) ?? {};
     const content = written.content && this.#options.inline?.contentOfCommit(written.content);
     if (runs.length === 0) {
       assert(truncations.length === 0, 'the run of a truncated stream says at least that it was truncated');
@@ -367,8 +367,8 @@ export class FlushScheduler {
     }
     const admitted = this.#hurried ? undefined : this.#options.admit?.(runs);
     if (admitted !== undefined) await admitted;
-    const claiming = claims === undefined ? runs : await inSlices(withClaims(runs, claims));
-    const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? content : { wal }) };
+    const withIds = pendingIds === undefined ? runs : await inSlices(withPendingIds(runs, pendingIds));
+    const commit = { key, bytes, checksum, runs: withIds, truncations, relative, ...(relative ? content : { wal }) };
     const committing = (): Promise<CommitAnswer> =>
       batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches);
     const answer = await this.#persist(committing);

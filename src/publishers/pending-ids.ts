@@ -12,10 +12,10 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import type { AppendKey } from '../record/text-key.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import type { Published } from './publisher-answers.ts';
-import type { Call, Claim } from './publisher-call.ts';
+import type { Call, PendingId } from './publisher-call.ts';
 import type { PublisherReferences } from '../tracking/stream-references.ts';
 
-export interface Claimant {
+export interface PendingIdsOwner {
   readonly reference: string;
   refused(ids: readonly number[], error: unknown): void;
   now(): number;
@@ -34,7 +34,7 @@ export function offsetIfLast(
 }
 
 /** Consecutive single appends that share an acknowledgement. */
-class SharedClaim implements Claim, AckWatcher {
+class SharedPendingId implements PendingId, AckWatcher {
   publishingId: number;
   readonly serial: number;
   isDurable: boolean = false;
@@ -42,12 +42,12 @@ class SharedClaim implements Claim, AckWatcher {
   readonly shift: Promise<number>;
   readonly #firstOffset: number;
   readonly #splits: readonly GroupSplit[];
-  readonly #owner: PublisherClaims;
+  readonly #owner: PendingIds;
   readonly #last: number;
   #laneOffset: number;
   #earlierIds: number[] | undefined;
 
-  constructor(owner: PublisherClaims, serial: number, last: number, ack: SharedAck, laneOffset: number) {
+  constructor(owner: PendingIds, serial: number, last: number, ack: SharedAck, laneOffset: number) {
     this.publishingId = owner.publishingId;
     this.serial = serial;
     this.shift = ack.shift;
@@ -89,27 +89,27 @@ class SharedClaim implements Claim, AckWatcher {
  * In all methods, `last` is the publisher's last id before the call, or -1. It is its own tag, because among many
  * publishers each further object that an append touches is a cache miss.
  */
-export class PublisherClaims implements Publishing, PublisherTag {
+export class PendingIds implements Publishing, PublisherTag {
   readonly reference: Uint8Array;
   publishingId: number = 0;
   sharesFrame: boolean = false;
-  /** A commit failed, and the claims made after it are still in flight. */
+  /** A commit failed, and the ids appended after it are still in flight. */
   isInDoubt: boolean = false;
   /** The lane failed with records in flight: the last id known here may not be stored. */
   failure: MillraceError | undefined;
-  readonly #publisher: Claimant;
+  readonly #publisher: PendingIdsOwner;
   readonly #stream: RefusalOwner;
-  /** As of the latest claim: records are still placed, and may fail, once the stream refuses to hand these out. */
+  /** As of the latest pending id: records are still placed, and may fail, once the stream refuses to hand these out. */
   #references: PublisherReferences | undefined;
   #lane: Lane | undefined;
-  #latest: Claim | undefined;
-  /** The latest claim, while more records may join it. */
-  #open: SharedClaim | undefined;
+  #latest: PendingId | undefined;
+  /** The latest pending id, while more records may join it. */
+  #open: SharedPendingId | undefined;
   #serial: number = 0;
-  /** Claims up to this serial came before a truncation. */
+  /** Pending ids up to this serial came before a truncation. */
   #forgottenUpTo: number = 0;
 
-  constructor(publisher: Claimant, stream: RefusalOwner) {
+  constructor(publisher: PendingIdsOwner, stream: RefusalOwner) {
     // A slice of Node's buffer pool would keep all of the pool.
     this.reference = new Uint8Array(Buffer.from(flat(publisher.reference)));
     this.#publisher = publisher;
@@ -128,8 +128,8 @@ export class PublisherClaims implements Publishing, PublisherTag {
     this.#references?.published(this.#publisher.reference, publishingId, offset, records);
   }
 
-  /** The claim of the highest id. It takes no more records once it was handed out. */
-  latest(): Claim | undefined {
+  /** The highest pending id. It takes no more records once it was handed out. */
+  latest(): PendingId | undefined {
     this.#close();
     return this.#latest;
   }
@@ -151,7 +151,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
     return this.#stream.refusals?.get(this.#publisher.reference);
   }
 
-  /** Appends one record, without the lists of a call. Throws before anything is claimed. */
+  /** Appends one record, without the lists of a call. Throws before any id is pending. */
   appendOne(
     lane: Lane,
     references: PublisherReferences,
@@ -169,13 +169,13 @@ export class PublisherClaims implements Publishing, PublisherTag {
     this.refusals?.accepted(last, [publishingId]);
     if (this.#open?.shift === ack.shift) this.#open.add(publishingId, offset);
     else {
-      this.#latest = this.#open = new SharedClaim(this, (this.#serial += 1), last, ack, offset);
+      this.#latest = this.#open = new SharedPendingId(this, (this.#serial += 1), last, ack, offset);
       ack.watch(this.#open);
     }
     return ack.add(offset);
   }
 
-  /** Resolves with the first offset. Throws before anything is claimed: a refused record can be sent again. */
+  /** Resolves with the first offset. Throws before any id is pending: a refused record can be sent again. */
   appendCall(
     lane: Lane,
     references: PublisherReferences,
@@ -201,20 +201,25 @@ export class PublisherClaims implements Publishing, PublisherTag {
     this.refusals?.accepted(last, ids);
     const offset: Promise<number> = firstOffset.then(
       (first) => {
-        this.stored(claim);
+        this.stored(pendingId);
         return offsetAt(ids.length - 1, first, splits);
       },
       (error: unknown) => {
-        if (withdrawal?.signal.aborted !== true) this.failed(claim, last, ids, error);
+        if (withdrawal?.signal.aborted !== true) this.failed(pendingId, last, ids, error);
         throw error;
       },
     );
     offset.catch(() => undefined);
     const previous = signal && this.#latest;
-    const claim: Claim = { publishingId: ids.at(-1) as number, offset, serial: (this.#serial += 1), isDurable: false };
-    this.#latest = claim;
+    const pendingId: PendingId = {
+      publishingId: ids.at(-1) as number,
+      offset,
+      serial: (this.#serial += 1),
+      isDurable: false,
+    };
+    this.#latest = pendingId;
     if (signal === undefined || isPlaced) return firstOffset;
-    this.#withdrawOn(signal, claim, () => {
+    this.#withdrawOn(signal, pendingId, () => {
       if (isPlaced || !signal.aborted) return false;
       withdrawal?.abort(signal.reason);
       this.#restore(previous);
@@ -231,7 +236,7 @@ export class PublisherClaims implements Publishing, PublisherTag {
     return room.isAtomic && feeds.keepsWhole(this.#stream, room.bytes);
   }
 
-  /** Returns what forgets the ids claimed so far. */
+  /** Returns what forgets the ids that are pending so far. */
   toForget(): () => void {
     this.#close();
     const serial = this.#serial;
@@ -245,37 +250,37 @@ export class PublisherClaims implements Publishing, PublisherTag {
     this.#open = undefined;
   }
 
-  stored(claim: Claim): void {
-    claim.isDurable = true;
+  stored(pendingId: PendingId): void {
+    pendingId.isDurable = true;
     const { refusals } = this;
     if (refusals?.isAwaiting === true) refusals.answered(this.#publisher.now());
   }
 
-  failed(claim: Claim, last: number, ids: readonly number[], error: unknown): void {
+  failed(pendingId: PendingId, last: number, ids: readonly number[], error: unknown): void {
     this.#close();
     this.#publisher.refused(ids, error);
     this.failure = this.#lane?.failure;
     this.refusals?.rewind(last);
-    this.isInDoubt = this.#latest !== claim;
-    if (this.#latest === claim) {
+    this.isInDoubt = this.#latest !== pendingId;
+    if (this.#latest === pendingId) {
       this.#latest = undefined;
       this.refusals?.contest(this.#references?.conflict?.(this.#publisher.reference) ?? []);
       this.#references?.forget(this.#publisher.reference);
     }
   }
 
-  #restore(claim: Claim | undefined): void {
-    this.#latest = claim !== undefined && claim.serial > this.#forgottenUpTo ? claim : undefined;
+  #restore(pendingId: PendingId | undefined): void {
+    this.#latest = pendingId !== undefined && pendingId.serial > this.#forgottenUpTo ? pendingId : undefined;
   }
 
-  #withdrawOn(signal: AbortSignal, claim: Claim, withdraw: () => boolean): void {
-    claim.withdraw = withdraw;
+  #withdrawOn(signal: AbortSignal, pendingId: PendingId, withdraw: () => boolean): void {
+    pendingId.withdraw = withdraw;
     const forget = onAbort(signal, () => this.#withdrawAbandoned());
     const settled = (): void => {
-      claim.withdraw = undefined;
+      pendingId.withdraw = undefined;
       forget();
     };
-    claim.offset.then(settled, settled);
+    pendingId.offset.then(settled, settled);
     if (signal.aborted) this.#withdrawAbandoned();
   }
 

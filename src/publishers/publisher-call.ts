@@ -1,4 +1,4 @@
-/** One call of a publisher, and the ids that it claims. */
+/** One call of a publisher, and its pending ids. */
 import { flat } from '../base/write-text.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { RefusedIds } from './refused-ids.ts';
@@ -10,10 +10,10 @@ import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
 import type { Duplicate } from '../tracking/stream-references.ts';
 
 /** The highest id handed to the lane, and where its record goes. */
-export interface Claim {
+export interface PendingId {
   readonly publishingId: number;
   readonly offset: Promise<number>;
-  /** Counts the publisher's claims. */
+  /** Counts the publisher's pending ids. */
   readonly serial: number;
   isDurable: boolean;
   /** Takes its records out of the lane's queue if their caller has given up. Absent once they must stay. */

@@ -27,12 +27,12 @@ export class PublisherHandles {
     return this.#recent.get(reference) ?? this.#findOlder(reference) ?? this.#make(reference);
   }
 
-  /** The stream is to be truncated: returns what forgets the ids claimed before, for they may be truncated. */
-  claimsToForget(): () => void {
+  /** The stream is to be truncated: returns what forgets the ids that are pending by now, for they may be truncated. */
+  pendingIdsToForget(): () => void {
     const older = [...(this.#older?.values() ?? [])].map((weak) => weak.deref());
-    const forget = [...this.#recent.values(), ...older].map((publisher) => publisher?.claimsToForget());
+    const forget = [...this.#recent.values(), ...older].map((publisher) => publisher?.pendingIdsToForget());
     return () => {
-      for (const forgetClaim of forget) forgetClaim?.();
+      for (const forgetPendingId of forget) forgetPendingId?.();
     };
   }
 

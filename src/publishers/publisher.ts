@@ -27,7 +27,7 @@ import {
   type Call,
   type CallRecords,
   checkPublishingId,
-  type Claim,
+  type PendingId,
   copyOf,
   duplicatesOf,
   freshOf,
@@ -35,7 +35,7 @@ import {
   isPublishingId,
   type StreamOrder,
 } from './publisher-call.ts';
-import { offsetIfLast, PublisherClaims } from './pending-ids.ts';
+import { offsetIfLast, PendingIds } from './pending-ids.ts';
 import { DUPLICATE, type GroupSplit, isDuplicate } from '../append/durability.ts';
 import type { Lane } from '../append/lane.ts';
 import { lineCount } from '../append/line-group.ts';
@@ -101,7 +101,7 @@ export class Publisher {
   /** The name that its ids are stored under. */
   readonly reference: string;
   readonly #host: PublisherHost;
-  readonly #claims: PublisherClaims;
+  readonly #pendingIds: PendingIds;
   /** The promise of `references.ready` that is known to have resolved. */
   #loaded: Promise<void> | undefined;
   /** Calls that wait until the last id is known, in order. Each is told of a failure to load it. */
@@ -113,7 +113,7 @@ export class Publisher {
   constructor(reference: string, host: PublisherHost) {
     this.reference = reference;
     this.#host = host;
-    this.#claims = new PublisherClaims(this, host.stream);
+    this.#pendingIds = new PendingIds(this, host.stream);
   }
 
   /**
@@ -161,13 +161,13 @@ export class Publisher {
     const host = this.#host;
     if (host.order?.isHeld(host.stream) === true) return undefined;
     // They cannot be out of date: `lane` refuses a stream that another thread has.
-    const references = this.#claims.references ?? host.references();
+    const references = this.#pendingIds.references ?? host.references();
     if (!this.#isReady(references)) return undefined;
     const lane = host.lane();
-    const last = (this.#claims.isInFlight ? this.#claims.lastId : this.#lastId(references)) ?? -1;
+    const last = (this.#pendingIds.isInFlight ? this.#pendingIds.lastId : this.#lastId(references)) ?? -1;
     if (id <= last || this.#mayHaveResent(id)) return undefined;
     if (this.#refusals?.isAwaiting === true && this.#missing([id]) !== undefined) return undefined;
-    const published = this.#claims.appendOne(lane, references, last, id, value, key, timestamp);
+    const published = this.#pendingIds.appendOne(lane, references, last, id, value, key, timestamp);
     this.#early?.resume();
     return published;
   }
@@ -254,7 +254,7 @@ export class Publisher {
 
   /** @internal Whether the records enter the log in one piece, which neither a crash nor another process divides. */
   isAtomic(records: StagedRecords): boolean {
-    return records.length === 1 || this.#claims.isAtomic(this.#host.lane(), records);
+    return records.length === 1 || this.#pendingIds.isAtomic(this.#host.lane(), records);
   }
 
   /** @internal Calls `work` with the last id. No failure or truncation comes between that and what `work` appends. */
@@ -268,7 +268,7 @@ export class Publisher {
 
   /** @internal Waits for the appends in flight. The next call then asks the coordinator for the last id. */
   async reload(): Promise<void> {
-    await this.#claim?.offset.catch(() => undefined);
+    await this.#pendingId?.offset.catch(() => undefined);
     if (this.#isIdle) this.#host.references().forget(this.reference);
   }
 
@@ -281,10 +281,10 @@ export class Publisher {
     if (!flag('durable', options.durable)) return this.#inTurn(() => this.#lastId());
     if (this.#mayBeBehind) await this.#catchUp();
     for (;;) {
-      const [id, claim] = await this.#inTurn(() => [this.#lastId(), this.#claim] as const);
-      await claim?.offset.catch(() => undefined);
-      if (this.#claims.failure !== undefined) throw this.#claims.failure;
-      if (claim?.isDurable !== false) return id;
+      const [id, pendingId] = await this.#inTurn(() => [this.#lastId(), this.#pendingId] as const);
+      await pendingId?.offset.catch(() => undefined);
+      if (this.#pendingIds.failure !== undefined) throw this.#pendingIds.failure;
+      if (pendingId?.isDurable !== false) return id;
     }
   }
 
@@ -322,7 +322,7 @@ export class Publisher {
   }
 
   get #isIdle(): boolean {
-    return this.#waiting.length === 0 && this.#claim?.isDurable !== false;
+    return this.#waiting.length === 0 && this.#pendingId?.isDurable !== false;
   }
 
   /** Only the references of a shared store are loaded. */
@@ -350,11 +350,11 @@ export class Publisher {
   }
 
   get #refusals(): RefusedIds | undefined {
-    return this.#claims.refusals;
+    return this.#pendingIds.refusals;
   }
 
-  get #claim(): Claim | undefined {
-    return this.#claims.latest();
+  get #pendingId(): PendingId | undefined {
+    return this.#pendingIds.latest();
   }
 
   /** `read` runs user code and may fill `ids`; no state is looked at before it returns. */
@@ -397,7 +397,9 @@ export class Publisher {
   }
 
   #isReady(references: PublisherReferences = this.#host.references()): boolean {
-    return this.#waiting.length === 0 && !this.#claims.isInDoubt && references.ready(this.reference) === this.#loaded;
+    return (
+      this.#waiting.length === 0 && !this.#pendingIds.isInDoubt && references.ready(this.reference) === this.#loaded
+    );
   }
 
   /** Runs `work` after the calls that already wait. A refusal is noted before the next call runs. */
@@ -419,8 +421,8 @@ export class Publisher {
   async #load(): Promise<void> {
     let failure: { readonly error: unknown } | undefined;
     try {
-      if (this.#claims.isInDoubt) await this.#claim?.offset.catch(() => undefined);
-      this.#claims.isInDoubt = false;
+      if (this.#pendingIds.isInDoubt) await this.#pendingId?.offset.catch(() => undefined);
+      this.#pendingIds.isInDoubt = false;
       const loading = this.#host.references().ready(this.reference);
       await loading;
       this.#loaded = loading;
@@ -438,7 +440,7 @@ export class Publisher {
     if (lane.failure !== undefined) throw lane.failure;
     const refusals = this.#refusals;
     const known = this.#lastId() ?? -1;
-    const last = refusals?.trusted(known, this.#claims.lastId ?? -1, ids) ?? known;
+    const last = refusals?.trusted(known, this.#pendingIds.lastId ?? -1, ids) ?? known;
     const isAllFresh = call.records instanceof StagedRecords && (ids[0] ?? -1) > last;
     const isFresh = isAllFresh ? [] : ids.map(risingAbove(last));
     const fresh = freshOf(call, isFresh);
@@ -455,15 +457,15 @@ export class Publisher {
       }
     }
     // A duplicate is answered by its original.
-    if (freshIds.length < ids.length && this.#claim !== undefined) this.#claim.withdraw = undefined;
+    if (freshIds.length < ids.length && this.#pendingId !== undefined) this.#pendingId.withdraw = undefined;
     const splits: GroupSplit[] = [];
     // Kept, because a store that is closing no longer hands them out.
     const references = this.#host.references();
     // An original that is still in flight may yet be refused, and its duplicate with it.
     const appended =
       freshIds.length > 0
-        ? this.#claims.appendCall(lane, references, last, fresh, splits)
-        : Promise.all([lane.barrier(), this.#claim?.offset]).then(() => 0);
+        ? this.#pendingIds.appendCall(lane, references, last, fresh, splits)
+        : Promise.all([lane.barrier(), this.#pendingId?.offset]).then(() => 0);
     const confirmed =
       freshIds.length < ids.length
         ? references.confirm?.(this.reference, duplicatesOf(call, last, refusals), appended)
@@ -471,13 +473,13 @@ export class Publisher {
     const durable = confirmed === undefined ? appended : onceConfirmed(confirmed, appended, freshIds, splits);
     if (freshIds.length < ids.length)
       void durable.then(() => lane.countDuplicates(ids.length - freshIds.length)).catch(() => undefined);
-    const claim = this.#claim;
+    const pendingId = this.#pendingId;
     const answers = call.answer({
       ids,
       isFresh,
       durable,
       splits,
-      originalOf: (id) => this.#offsetOf(id, claim, references),
+      originalOf: (id) => this.#offsetOf(id, pendingId, references),
     });
     this.#early?.resume();
     return answers;
@@ -486,7 +488,7 @@ export class Publisher {
   /** The refused id that `ids` must not pass. */
   #missing(ids: readonly number[]): number | undefined {
     const last = this.#lastId() ?? -1;
-    const now = this.#claim?.isDurable === false ? undefined : this.now();
+    const now = this.#pendingId?.isDurable === false ? undefined : this.now();
     return this.#refusals?.missing(last, ids.filter(risingAbove(last)), now);
   }
 
@@ -525,22 +527,27 @@ export class Publisher {
   }
 
   /**
-   * @internal The stream is to be truncated: returns what forgets the ids claimed before, for they may be truncated.
+   * @internal The stream is to be truncated: returns what forgets the ids that are pending by now, for they may be
+   * truncated.
    */
-  claimsToForget(): () => void {
-    return this.#claims.toForget();
+  pendingIdsToForget(): () => void {
+    return this.#pendingIds.toForget();
   }
 
-  async #offsetOf(id: number, claim: Claim | undefined, references: PublisherReferences): Promise<number | undefined> {
-    const offset = claim?.publishingId === id ? await claim.offset : DUPLICATE;
+  async #offsetOf(
+    id: number,
+    pendingId: PendingId | undefined,
+    references: PublisherReferences,
+  ): Promise<number | undefined> {
+    const offset = pendingId?.publishingId === id ? await pendingId.offset : DUPLICATE;
     return isDuplicate(offset) ? offsetIfLast(references.publisher(this.reference), id) : offset;
   }
 
   #lastId(references: PublisherReferences = this.#host.references()): number | undefined {
-    const claimed = this.#claims.lastId;
+    const pending = this.#pendingIds.lastId;
     const known = references.publisher(this.reference)?.publishingId;
-    // A producer in another thread may have gone on since the last claim here.
-    return claimed === undefined || known === undefined ? (claimed ?? known) : Math.max(claimed, known);
+    // A producer in another thread may have gone on since the last pending id here.
+    return pending === undefined || known === undefined ? (pending ?? known) : Math.max(pending, known);
   }
 }
 

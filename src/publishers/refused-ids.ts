@@ -117,11 +117,11 @@ export class RefusedIds {
 
   /**
    * The id up to which `ids` are duplicates without a look. Another process may have passed what a conflict refused, so
-   * that goes to the coordinator again. `claimed`: the last id that was appended here.
+   * that goes to the coordinator again. `pending`: the last id that was appended here.
    */
-  trusted(last: number, claimed: number, ids: readonly number[]): number {
+  trusted(last: number, pending: number, ids: readonly number[]): number {
     const [from, to] = this.#unjudged;
-    const first = from > to ? undefined : ids.find((id) => id >= from && id <= to && id > claimed);
+    const first = from > to ? undefined : ids.find((id) => id >= from && id <= to && id > pending);
     return Math.min(last, (first ?? Infinity) - 1);
   }
 

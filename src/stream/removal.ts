@@ -35,9 +35,9 @@ export function truncateInTurn(
   const inTurn = (): Promise<void> => {
     const release = context.order.hold(stream, affects);
     const queued = (): (() => void) => {
-      const forgetClaims = publishers()?.claimsToForget();
+      const forgetPendingIds = publishers()?.pendingIdsToForget();
       return () => {
-        forgetClaims?.();
+        forgetPendingIds?.();
         release();
       };
     };

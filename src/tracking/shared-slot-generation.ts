@@ -1,7 +1,8 @@
 /**
- * What the open slot generation of a store without a WAL holds besides records: publishers' claims and atomic batches.
+ * What the open slot generation of a store without a WAL holds besides records: publishers' pending ids and atomic
+ * batches.
  */
-import type { PublisherClaim } from '../coordinator/coordinator.ts';
+import type { PendingLastId } from '../coordinator/coordinator.ts';
 import type { LocalBatch } from '../flush/local-batches.ts';
 import type { Mutable } from '../record/run-columns.ts';
 
@@ -19,21 +20,21 @@ interface IdSpan {
 }
 
 /** A frame names only its last id, which is too little to find the duplicates in it. */
-export interface SlotGenerationClaim extends PublisherClaim {
+export interface SpannedPendingId extends PendingLastId {
   readonly spans: IdSpan[];
 }
 
 /** What the commit of a slot generation needs. */
 export interface SlotGenerationNotes {
-  readonly claims: ReadonlyMap<number, readonly SlotGenerationClaim[]>;
+  readonly pendingIds: ReadonlyMap<number, readonly SpannedPendingId[]>;
   readonly batches: readonly LocalBatch[];
 }
 
 export class SharedSlotGeneration {
   readonly #seal: () => void;
-  #claims = new Map<number, SlotGenerationClaim[]>();
+  #pendingIds = new Map<number, SpannedPendingId[]>();
   /** Those of each stream's last run, by reference. */
-  readonly #openClaims = new Map<number, Map<string, Mutable<SlotGenerationClaim>>>();
+  readonly #openPendingIds = new Map<number, Map<string, Mutable<SpannedPendingId>>>();
   #batches: LocalBatch[] = [];
   #entries = 0;
 
@@ -42,8 +43,8 @@ export class SharedSlotGeneration {
     this.#seal = seal;
   }
 
-  /** Of several records in one run, the first says what came before and the last what is claimed. */
-  claim(
+  /** Of several records in one run, the first says what came before and the last which id is pending. */
+  addPendingId(
     streamId: number,
     reference: string,
     previousId: number | undefined,
@@ -52,7 +53,7 @@ export class SharedSlotGeneration {
     records: number,
   ): void {
     const span = { firstId: publishingId - records + 1, offset: offset - records + 1, records };
-    const known = this.#openClaims.get(streamId)?.get(reference);
+    const known = this.#openPendingIds.get(streamId)?.get(reference);
     if (known !== undefined) {
       const continues = span.firstId === known.publishingId + 1 && span.offset === known.offset + 1;
       if (continues) (known.spans.at(-1) as IdSpan).records += records;
@@ -62,11 +63,11 @@ export class SharedSlotGeneration {
       return;
     }
     const { firstId } = span;
-    // A record that waited for room may be known as a duplicate by now. Its claim must then be refused.
+    // A record that waited for room may be known as a duplicate by now. Its pending id must then be refused.
     const before = (previousId ?? -1) < firstId ? previousId : undefined;
-    const claim = { reference, previousId: before, firstId, publishingId, offset, spans: [span] };
-    this.#openClaims.getOrInsertComputed(streamId, () => new Map()).set(reference, claim);
-    this.#claims.getOrInsert(streamId, []).push(claim);
+    const pendingId = { reference, previousId: before, firstId, publishingId, offset, spans: [span] };
+    this.#openPendingIds.getOrInsertComputed(streamId, () => new Map()).set(reference, pendingId);
+    this.#pendingIds.getOrInsert(streamId, []).push(pendingId);
   }
 
   /** Ends the slot generation unless it can take a batch with so many streams and offsets. */
@@ -77,14 +78,14 @@ export class SharedSlotGeneration {
   add(batch: LocalBatch, entries: number): void {
     this.#batches.push(batch);
     this.#entries += entries;
-    for (const { streamId } of batch.parts) this.#openClaims.delete(streamId);
+    for (const { streamId } of batch.parts) this.#openPendingIds.delete(streamId);
   }
 
   /** The slot generation has ended, and the next one is open. */
   take(): SlotGenerationNotes {
-    const notes = { claims: this.#claims, batches: this.#batches };
-    this.#claims = new Map();
-    this.#openClaims.clear();
+    const notes = { pendingIds: this.#pendingIds, batches: this.#batches };
+    this.#pendingIds = new Map();
+    this.#openPendingIds.clear();
     this.#batches = [];
     this.#entries = 0;
     return notes;

@@ -64,7 +64,7 @@ test('jobs go on without markers once those have their share of the heap, until 
   assert.deepEqual([await markersOf('d'), await markersOf('e')], [1, 0]);
 });
 
-test('a record that replaces one of a claimed run does not get its date', async () => {
+test('a record that replaces one of a leased run does not get its date', async () => {
   const world = await World.open();
   const { coordinator } = world;
   const streamId = await world.stream('s', CONFIG);

@@ -21,7 +21,7 @@ export function object(age: number, facts: Partial<ObjectFacts> = {}): ObjectFac
     awaitsPacking: false,
     committedAt: START - age,
     lastTimestamp: START - age,
-    claimed: false,
+    leased: false,
     rewriteBy: undefined,
     liveRuns: 10,
     liveBytes: bytes,

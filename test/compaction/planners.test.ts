@@ -80,8 +80,8 @@ suite('the first generation', () => {
     assert.equal(plan([object(0), object(0)], { force: true }).length, 1);
   });
 
-  test('is not merged while it is claimed', () => {
-    assert.deepEqual(plan([object(HOUR), object(HOUR, { claimed: true })]), []);
+  test('is not merged while it is leased', () => {
+    assert.deepEqual(plan([object(HOUR), object(HOUR, { leased: true })]), []);
   });
 });
 
@@ -246,9 +246,9 @@ suite('key compaction', () => {
   });
 
   test('begins at the log start: not without an object that somebody else has', () => {
-    const claimed = { ...keyed(1, part(0, 100, 50)), claimed: true };
-    assert.deepEqual(plan([claimed, keyed(1, part(100, 200, 50))]), []);
-    const objects = [keyed(1, part(0, 100, 50)), { ...keyed(1, part(100, 200, 50)), claimed: true }];
+    const leased = { ...keyed(1, part(0, 100, 50)), leased: true };
+    assert.deepEqual(plan([leased, keyed(1, part(100, 200, 50))]), []);
+    const objects = [keyed(1, part(0, 100, 50)), { ...keyed(1, part(100, 200, 50)), leased: true }];
     assert.deepEqual(
       plan(objects).map(({ inputKeys }) => inputKeys),
       [keysOf(objects.slice(0, 1))],
@@ -257,9 +257,9 @@ suite('key compaction', () => {
 
   test('takes no beginning that another object interrupts', () => {
     const outer = keyed(1, part(0, 300, 50));
-    const inner = { ...keyed(1, part(100, 200, 50)), claimed: true };
+    const inner = { ...keyed(1, part(100, 200, 50)), leased: true };
     assert.deepEqual(plan([outer, inner]), []);
-    assert.equal(plan([outer, { ...inner, claimed: false }])[0]?.inputKeys.length, 2);
+    assert.equal(plan([outer, { ...inner, leased: false }])[0]?.inputKeys.length, 2);
   });
 
   test('is one job for streams that share objects', () => {
@@ -294,7 +294,7 @@ const anyObject: fc.Arbitrary<ObjectFacts> = fc
     bytes: fc.integer({ min: 4 * KIB, max: 1_200 * MIB }),
     live: anyShare(0.01, 1),
     generation: fc.oneof(fc.nat(4), fc.integer({ min: COMPACTED_GENERATION, max: COMPACTED_GENERATION + 4 })),
-    claimed: fc.boolean(),
+    leased: fc.boolean(),
     rewriteBy: fc.option(fc.integer({ min: START - DAY, max: START + DAY }), { nil: undefined }),
     liveRuns: fc.integer({ min: 1, max: 30_000 }),
     className: fc.constantFrom('infinite', 'size', 'expires:100', 'keys'),
@@ -318,7 +318,7 @@ const anyObject: fc.Arbitrary<ObjectFacts> = fc
     });
   });
 
-test('no plan takes an object twice, a claimed one, or more than a job may have', async () => {
+test('no plan takes an object twice, a leased one, or more than a job may have', async () => {
   let planned = 0;
   await fc.assert(
     fc.property(fc.array(anyObject, { maxLength: 120 }), fc.boolean(), (objects, force) => {
@@ -329,7 +329,7 @@ test('no plan takes an object twice, a claimed one, or more than a job may have'
       planned += jobs.length;
       for (const { kind, inputKeys } of jobs) {
         const inputs = inputKeys.map((key) => byKey.get(key) as ObjectFacts);
-        assert.ok(inputs.length > 0 && inputs.every(({ claimed }) => !claimed));
+        assert.ok(inputs.length > 0 && inputs.every(({ leased }) => !leased));
         const isFirst = inputs.every(({ generation }) => generation === 0);
         const most = kind === 'keyCompaction' ? JOB_LIMITS.streamInputs : kind === 'merge' && isFirst ? 32 : 8;
         assert.ok(inputs.length <= most, `${inputs.length} inputs of a ${kind}`);

@@ -1,4 +1,4 @@
-/** Jobs that are too large for one claim and one commit. */
+/** Jobs that are too large for one lease and one commit. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import * as fc from 'fast-check';

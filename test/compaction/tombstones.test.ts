@@ -130,7 +130,7 @@ suite('a tombstone in an idle stream', () => {
 
   test('stays while uncompacted records lie in front of it', () => {
     const part = { streamId: 1, bytes: 10, records: 10 };
-    const front = object(0, { claimed: true, keyedParts: partsOf([{ ...part, firstOffset: 0, endOffset: 10 }]) });
+    const front = object(0, { leased: true, keyedParts: partsOf([{ ...part, firstOffset: 0, endOffset: 10 }]) });
     const keyedParts = partsOf([{ ...part, firstOffset: 10, endOffset: 20 }]);
     const behind = object(3 * DAY, { generation: COMPACTED_GENERATION, keyedParts });
     const settings = compactionSettings();

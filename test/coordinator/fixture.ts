@@ -76,10 +76,10 @@ export const EVENTFUL: readonly ((coordinator: Coordinator, clock: ManualClock) 
   async (coordinator) => coordinator.abortObject(await key(coordinator, 1)),
   (coordinator) => coordinator.truncateStream({ streamId: 2, nextOffset: 299, epoch: 1 }),
   async (coordinator) => {
-    const claim = { reference: 'sensor', previousId: undefined, publishingId: 7, offset: 2 };
+    const pendingId = { reference: 'sensor', previousId: undefined, publishingId: 7, offset: 2 };
     const runs = [
-      sampleRun(2, 0, 3, { epoch: 1, publishers: [claim] }),
-      sampleRun(1, 0, 4, { epoch: 4, publishers: [{ ...claim, previousId: 6 }] }),
+      sampleRun(2, 0, 3, { epoch: 1, publishers: [pendingId] }),
+      sampleRun(1, 0, 4, { epoch: 4, publishers: [{ ...pendingId, previousId: 6 }] }),
     ];
     await coordinator.commitObject(sampleCommit(await key(coordinator, 0), runs, { relative: true }));
   },

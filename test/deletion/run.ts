@@ -14,7 +14,7 @@ import { Subject } from './subject.ts';
 const CLOCK_PAUSE = 10 * MINUTE;
 /** How often the store looks at the clock. */
 const CLOCK_LOOK = 10_000;
-/** The inputs of a killed job stay claimed this long. */
+/** The inputs of a killed job stay leased this long. */
 const LEASE = MINUTE;
 /** A shared store cannot tell a dead process's files from those being written, until they are idle and swept. */
 const SHARED_LEFTOVERS = 3 * HOUR;

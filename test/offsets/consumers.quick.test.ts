@@ -52,7 +52,7 @@ for (const [where, isShared] of [
       clock: new ManualClock(),
       maxInterval: 1,
       later: () => () => undefined,
-      claim: () => undefined,
+      addPendingId: () => undefined,
     };
     const references = isShared ? new SharedReferences(streamId, host) : undefined;
     const durableNextOffset = (_: number, stored: { nextOffset: number }): number => stored.nextOffset;

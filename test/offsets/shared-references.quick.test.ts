@@ -44,7 +44,7 @@ class Subject {
         this.timers.push(callback);
         return () => undefined;
       },
-      claim: () => undefined,
+      addPendingId: () => undefined,
     });
   }
 }

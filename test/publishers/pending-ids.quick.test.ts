@@ -1,4 +1,4 @@
-/** Single appends of a publisher, which share a claim when they share a frame. */
+/** Single appends of a publisher, which share a pending id when they share a frame. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { promiseHooks } from 'node:v8';

@@ -1,4 +1,4 @@
-/** When a store with a replica claims its target, waits for it, loses it, and catches up with it. */
+/** When a store with a replica takes a term in its target, waits for it, loses it, and catches up with it. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -53,7 +53,7 @@ const WAL_EDITS: typeof EDITS = {
 
 suite('a newcomer', () => {
   for (const options of [{}, DISKLESS]) {
-    test(`acknowledges and stores no edit without the claim, ${options === DISKLESS ? 'diskless' : 'with a WAL'}`, async (t) => {
+    test(`acknowledges and stores no edit without the term, ${options === DISKLESS ? 'diskless' : 'with a WAL'}`, async (t) => {
       if (options !== DISKLESS) useThreads(t);
       const [scene, old] = await withWriter(t, options);
       for (const [name, edit] of Object.entries({ ...EDITS, ...(options !== DISKLESS && WAL_EDITS) })) {
@@ -87,7 +87,7 @@ suite('a newcomer', () => {
     await old.replicated();
   });
 
-  test('repairs the streams of consumers only once it has the claim', async (t) => {
+  test('repairs the streams of consumers only once it has the term', async (t) => {
     const [scene, old] = await withWriter(t);
     const gone = await old.stream('gone');
     await gone.append('x');
@@ -186,7 +186,7 @@ suite('a newcomer', () => {
     });
   }
 
-  test('stops if the target refuses its claim, or is down at close', async (t) => {
+  test('stops if the target refuses its term, or is down at close', async (t) => {
     const [scene] = await withWriter(t);
     for (const code of ['ERR_MILLRACE_REFUSED', 'ERR_MILLRACE_UNAVAILABLE'] as const) {
       scene.steer = undefined;
@@ -237,16 +237,16 @@ suite('a newcomer', () => {
     assert.deepEqual(await valuesOf(await scene.restored()), ['a', 'b']);
   });
 
-  test('goes on if a rival claims just after it', async (t) => {
+  test('goes on if a rival takes a term just after it', async (t) => {
     const [scene, old] = await withWriter(t);
     await old.close();
     const [left, right] = [await scene.open('left'), await scene.open('right')];
-    const [surveyed, opened, claimed, noticed] = [new Signal(), new Signal(), new Signal(), new Signal()];
+    const [surveyed, opened, termTaken, noticed] = [new Signal(), new Signal(), new Signal(), new Signal()];
     // Each request tells the other store to go on, and waits for it. The rival's term is the later one.
     const script: [RegExp, Signal, Signal][] = [
       [/^create .*term$/, surveyed, opened],
-      [/^list pieces/, opened, claimed],
-      [/^committed .*term$/, claimed, noticed],
+      [/^list pieces/, opened, termTaken],
+      [/^committed .*term$/, termTaken, noticed],
     ];
     scene.steer = async (call, key) => {
       if (script[0]?.[0].test(`${call} ${key}`) !== true) return;
@@ -356,17 +356,17 @@ suite('a writer', () => {
     }
   });
 
-  test('goes on if its point arrives during a claim', async (t) => {
+  test('goes on if its point arrives while it takes a term', async (t) => {
     const [scene, old] = await withWriter(t);
     const next = await scene.open('next');
-    const [claimed, noticed] = [new Signal(), new Signal()];
+    const [termTaken, noticed] = [new Signal(), new Signal()];
     let refused: Promise<void> | undefined;
     scene.steer = async (call, key) => {
       if (call === 'create' && key.endsWith('.backup')) {
         refused = assert.rejects(append(next, 'x'), fenced('outdated'));
-        await claimed.wait();
+        await termTaken.wait();
       } else if (call === 'committed' && key.endsWith('.term')) {
-        claimed.notify();
+        termTaken.notify();
         await noticed.wait();
       }
     };

@@ -251,7 +251,7 @@ test('close() sends its last point to a target that takes 10 s for each upload',
   assert.deepEqual([await valuesOf(await scene.restored()), warnings()], [['a', 'b'], []]);
 });
 
-test('the answers to a claim and to a last point are progress for a command that was told to stop', async (t) => {
+test('the answers to a new term and to a last point are progress for a command that was told to stop', async (t) => {
   const [scene, watch] = [new Scene(t), new StallWatch()];
   atEnd(t, () => watch.stop());
   await write(scene, 'old', 'a');

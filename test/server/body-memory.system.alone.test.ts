@@ -36,7 +36,7 @@ suite('bodies in memory', () => {
     const memory = new BodyMemory(128 * MIB);
     const gone = new AbortController();
     const rooms = Array.from({ length: 5 }, (_, index) =>
-      memory.claim(index === 2 ? { withdrawal: gone.signal } : STAYING),
+      memory.roomFor(index === 2 ? { withdrawal: gone.signal } : STAYING),
     );
     const done: number[] = [];
     const waits = rooms.map((room, index) =>
@@ -45,7 +45,7 @@ suite('bodies in memory', () => {
         () => done.push(-index),
       ),
     );
-    await memory.claim(STAYING).hold(1_000);
+    await memory.roomFor(STAYING).hold(1_000);
     await setImmediate();
     assert.deepEqual(done, [0, 1]);
     gone.abort();
@@ -56,14 +56,14 @@ suite('bodies in memory', () => {
     await Promise.all(waits);
     assert.deepEqual(done, [0, 1, -2, 3, 4]);
     rooms[4]?.release();
-    await memory.claim(STAYING).hold(33 * MIB);
+    await memory.roomFor(STAYING).hold(33 * MIB);
   });
 
   test('eight large ones grow at once, however large the largest may be', async () => {
     const memory = new BodyMemory(128 * MIB);
-    const rooms = Array.from({ length: 8 }, () => memory.claim(STAYING));
+    const rooms = Array.from({ length: 8 }, () => memory.roomFor(STAYING));
     for (const room of rooms) await room.hold(MIB);
-    const ninth = memory.claim(STAYING).hold(MIB);
+    const ninth = memory.roomFor(STAYING).hold(MIB);
     assert.equal(await Promise.race([ninth, setImmediate('waiting')]), 'waiting');
     await rooms[0]?.hold(0);
     await ninth;

@@ -8,7 +8,7 @@ import type {
   CommitRun,
   FoundRun,
   ObjectCommit,
-  PublisherClaim,
+  PendingLastId,
   Truncation,
 } from '../../src/coordinator/coordinator.ts';
 import type { CommitJob, Job, JobOutput, JobRun } from '../../src/coordinator/job.ts';
@@ -123,7 +123,7 @@ export class Moves {
       }
       const records = (c + index * 3) % 5;
       const run = this.#run(streamId, relative ? 0 : first + (c % 37 === 0 ? 1 : 0), records, epoch, c + index);
-      const publishers = records > 0 && a % 4 === 0 ? [await this.#claim(run, b + index)] : [];
+      const publishers = records > 0 && a % 4 === 0 ? [await this.#pendingId(run, b + index)] : [];
       runs.push(publishers.length === 0 ? run : { ...run, publishers });
       next.set(streamId, first + records);
     }
@@ -298,7 +298,7 @@ export class Moves {
   }
 
   /** Of the last record of the run; now and then by a writer that does not know of the latest one. */
-  async #claim({ streamId, firstOffset, nextOffset }: CommitRun, choice: number): Promise<PublisherClaim> {
+  async #pendingId({ streamId, firstOffset, nextOffset }: CommitRun, choice: number): Promise<PendingLastId> {
     const reference = pick(REFERENCES, choice);
     const lastPublished = await this.#pair.ask('publisherMark', streamId, reference);
     const previousId = choice % 5 === 0 ? 1 : lastPublished?.publishingId;

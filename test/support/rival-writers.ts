@@ -7,7 +7,7 @@ import { StoreFolder } from './test-store.ts';
 
 /**
  * Options of the first store. `interfere` runs with the other's stream `s` before each of its commits. With
- * `ignoresFirstId`, its coordinator makes no use of that hint of a publisher's claim.
+ * `ignoresFirstId`, its coordinator makes no use of that hint of a publisher's pending id.
  */
 export async function withRival(
   t: TestContext,

@@ -1,9 +1,9 @@
-/** Jobs: claimed, kept alive, committed. */
+/** Jobs: leased, kept alive, committed. */
 import { invalid } from '../../errors/argument-checks.ts';
 import type { Sliced } from '../../base/slices.ts';
 import { commitJobSliced } from '../../coordinator/commands/commit-job.ts';
 import type { Decision } from '../../coordinator/commands/decision.ts';
-import { checkRange, claimJobSliced, releaseJob, renewJob } from '../../coordinator/commands/job-commands.ts';
+import { checkRange, leaseJobSliced, releaseJob, renewJob } from '../../coordinator/commands/job-commands.ts';
 import type { CommitJob, Job, JobAnswer, JobPlan, StreamRange } from '../../coordinator/job.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import type { Random } from '../../base/random.ts';
@@ -18,7 +18,7 @@ import type { Span } from './window-query.ts';
 
 const TOKEN_BYTES = 16;
 
-export async function claim(
+export async function takeLease(
   database: Database,
   worker: string,
   plan: JobPlan,
@@ -29,13 +29,13 @@ export async function claim(
   const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('hex');
   return maintain(
     database,
-    (loader) => loadForClaim(loader, plan, token),
-    (state) => claimJobSliced(state, worker, plan, leaseMs, token),
+    (loader) => loadForLease(loader, plan, token),
+    (state) => leaseJobSliced(state, worker, plan, leaseMs, token),
   );
 }
 
-/** Objects that somebody else is changing or claiming just now cannot be claimed: nobody waits for them. */
-async function loadForClaim(loader: Loader, { inputKeys, range }: JobPlan, token: string): Promise<void> {
+/** Objects that somebody else is changing or leasing just now cannot be leased: nobody waits for them. */
+async function loadForLease(loader: Loader, { inputKeys, range }: JobPlan, token: string): Promise<void> {
   const { session, tables, excerpt } = loader;
   // The lowest decides between rivals, which could otherwise each lock a part and all give up.
   const inputs = numbersOf(inputKeys).toSorted((left, right) => left - right);

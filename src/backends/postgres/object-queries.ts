@@ -63,7 +63,7 @@ export async function listObjects(database: Database, filter: ObjectFilter): Pro
   );
 }
 
-/** Claims are read apart, since no note tells of them. */
+/** Leases are read apart, since no note tells of them. */
 async function listCommitted(poll: Poll): Promise<ObjectDescription[]> {
   const { session, tables } = poll;
   const rows = await poll.blocks('committed', ['objects'], (within) => {
@@ -74,10 +74,10 @@ async function listCommitted(poll: Poll): Promise<ObjectDescription[]> {
       object: describeObject(row),
     }));
   });
-  const claimOf = (input: JobInputRecord): [number, number] => [input.object_number, input.job_id];
-  const read = (): Promise<[number, number][]> => session.list(`SELECT * FROM ${tables.job_inputs}`, [], claimOf);
-  const claims = new Map(poll.moment.jobs === 0 ? [] : await poll.list('claims', read));
-  return session.inSlices(mapped(rows, 1, ({ number, object }) => ({ ...object, jobId: claims.get(number) })));
+  const leaseOf = (input: JobInputRecord): [number, number] => [input.object_number, input.job_id];
+  const read = (): Promise<[number, number][]> => session.list(`SELECT * FROM ${tables.job_inputs}`, [], leaseOf);
+  const leases = new Map(poll.moment.jobs === 0 ? [] : await poll.list('claims', read));
+  return session.inSlices(mapped(rows, 1, ({ number, object }) => ({ ...object, jobId: leases.get(number) })));
 }
 
 /** Deleting an object cannot be undone, as a failover undoes the commit that made it garbage. */

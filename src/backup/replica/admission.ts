@@ -1,5 +1,5 @@
 /**
- * Works the gate of a store with a replica. It is shut until the target is claimed, and again after a quiet
+ * Works the gate of a store with a replica. It is shut until the store has a term, and again after a quiet
  * interval, in which another writer may have taken this one for gone. The store stops when one has.
  */
 import { nameOf } from '../target/catalogue.ts';
@@ -20,13 +20,13 @@ export interface AdmissionParts {
   readonly target: Target;
   readonly tenure: Tenure;
   readonly progress: Progress;
-  /** It has come in the place of another writer, which may be alive, so its edits wait for the claim. */
+  /** It has come in the place of another writer, which may be alive, so its edits wait for the term. */
   readonly isNewcomer: boolean;
   readonly standby: Pick<Standby, 'isSuccessor'>;
   /** As the option. */
   readonly claimTimeout: number | undefined;
   /** Starts an attempt, which opens the gate or calls `failed`. */
-  readonly claim: () => void;
+  readonly takeTerm: () => void;
   readonly report: (error: unknown) => void;
 }
 
@@ -62,7 +62,9 @@ export class Admission {
     this.#take(step);
   }
 
-  /** After the claim: stops the store if it has lost its term. Any other failure is for the next point to meet. */
+  /**
+   * Once the term has begun: stops the store if it has lost its term. Any other failure is for the next point to meet.
+   */
   check(): Promise<void> {
     const { source, tenure, target, report } = this.#parts;
     const look = async (): Promise<void> => {
@@ -102,7 +104,7 @@ export class Admission {
     this.isDown &&= gate.hasOpened;
     this.#take(this.#decide('asked'));
     if (gate.hasOpened) void this.check().then(() => this.#verdict.then(() => gate.open()));
-    else this.#parts.claim();
+    else this.#parts.takeTerm();
     await gate.ask();
     this.#cancelPatience?.();
     release();

@@ -48,7 +48,7 @@ export class Departure {
     this.#parts = parts;
   }
 
-  /** As closing begins: edits that wait for the claim must not hold it up for all of an outage. */
+  /** As closing begins: edits that wait for the term must not hold it up for all of an outage. */
   hurry(): void {
     this.#cancelHurry = this.#parts.background.timers.every(CLOSE_PATIENCE, this.#parts.giveUp);
   }

@@ -74,7 +74,7 @@ export class Replica {
   readonly #waiters = new Set<Waiter>();
   readonly #counters = { points: 0, sentBytes: 0 };
   readonly #cancels: ((() => void) | undefined)[] = [];
-  /** Until the target is claimed. */
+  /** Until the store has a term. */
   #standby: Standby | undefined;
   #shipper: Shipper | undefined;
   #point: number | undefined;
@@ -129,7 +129,7 @@ export class Replica {
       isNewcomer: wasMissing || restored !== undefined || hasRival || isBehind === true,
       standby: this.#standby,
       claimTimeout: settings.claimTimeout,
-      claim: () => void this.#task.attempt(() => this.#pass('needed')),
+      takeTerm: () => void this.#task.attempt(() => this.#pass('needed')),
       report: this.#task.failed,
     });
   }
@@ -155,7 +155,7 @@ export class Replica {
     else this.#cancelRetry = timers.after(0, () => void first());
   }
 
-  /** Whether an edit would claim the target. Work that nobody has asked for should wait. */
+  /** Whether an edit would take a term in the target. Work that nobody has asked for should wait. */
   get isStandby(): boolean {
     return !this.gate.hasOpened;
   }
@@ -291,7 +291,7 @@ export class Replica {
       // A successor takes edits in an outage, so its view of the target must be recent.
       standby.isProbed ||= occasion === 'any' && this.#revived.restored !== undefined;
       const wants = isAwaited || (occasion === 'any' && (standby.isOld || !progress.isCurrent));
-      return standby.shouldClaim(progress.point, wants, () => progress.forget());
+      return standby.shouldTakeTerm(progress.point, wants, () => progress.forget());
     }
     if (this.#point === undefined) return true;
     // After a failed point, only a complete one tells what the target holds, and lets the checks for losses go on.
@@ -341,7 +341,7 @@ export class Replica {
     // Its term was closed at an exit that did not happen.
     if (this.#shipper !== undefined && !tenure.isReady) this.#shipper.isUsable = false;
     if (this.#shipper?.isUsable !== true) {
-      const survey = await (this.#standby?.claim() ?? tenure.enter(place, source.storeId, lineage));
+      const survey = await (this.#standby?.takeTerm() ?? tenure.enter(place, source.storeId, lineage));
       this.#standby = undefined;
       this.gate.open();
       const parts = { source, tenure, lineage, place, signal, counters: this.#counters, steps: this.#steps };

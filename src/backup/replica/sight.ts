@@ -1,4 +1,4 @@
-/** A look at a target by a store that has not claimed it: what its latest point is, and whose. */
+/** A look at a target by a store that has not taken a term in it: what its latest point is, and whose. */
 import { type BackupPlace, readHead, unlessPruned } from '../target/catalogue.ts';
 import { backupKey, termNumber } from '../target/format.ts';
 import { readTerms, type Terms, writerOf } from '../target/terms.ts';

@@ -1,5 +1,5 @@
 /**
- * A store with a replica until it has claimed its target. It notices when another writer goes on, prunes, and
+ * A store with a replica until it has taken a term in its target. It notices when another writer goes on, prunes, and
  * keeps hold of segments in a location that is still its predecessor's.
  */
 import { copyAll } from '../target/copier.ts';
@@ -47,7 +47,7 @@ export class Standby {
     return this.#parts.source.environment.clock.monotonic() - this.#since >= standbyTime(this.#parts.retain);
   }
 
-  /** Whether a claim would replace nobody, as far as the last look tells. */
+  /** Whether taking a term would replace nobody, as far as the last look tells. */
   get isAlone(): boolean {
     const [sight, { lineage, origin, tenure }] = [this.#sight, this.#parts];
     return sight !== undefined && isVacant(sight, lineage, origin) && !tenure.seesStandby(sight.terms);
@@ -67,10 +67,10 @@ export class Standby {
   }
 
   /**
-   * Whether the store should claim the target without an edit: because that `lacks` its `point`, or because it
+   * Whether the store should take a term in the target without an edit: because that `lacks` its `point`, or because it
    * `wants` to and is alone. Throws `ERR_MILLRACE_NOT_OWNER` if another writer has gone on.
    */
-  async shouldClaim(point: string | undefined, wants: boolean, lacks: () => void): Promise<boolean> {
+  async shouldTakeTerm(point: string | undefined, wants: boolean, lacks: () => void): Promise<boolean> {
     const { target, tenure, lineage, source } = this.#parts;
     const before = this.#sight;
     const sight =
@@ -80,7 +80,7 @@ export class Standby {
     const { terms, latest } = sight;
     this.isProbed = false;
     if (before === undefined) tenure.succeed(terms);
-    // The attempt to claim says what is wrong with another store's target.
+    // The attempt to take a term says what is wrong with another store's target.
     if (latest === undefined || bytesEqual(latest.storeId, source.storeId))
       tenure.refuseBehind(target, { latest, terms: terms.keys }, lineage);
     this.#sight = sight;
@@ -111,8 +111,11 @@ export class Standby {
     await this.#prune(now);
   }
 
-  /** Claims the target, and then the objects. A store that begins a new replica replaces nobody, and takes none. */
-  async claim(): Promise<Survey> {
+  /**
+   * Takes a term in the target, and then claims the objects. A store that begins a new replica replaces nobody, and
+   * takes none.
+   */
+  async takeTerm(): Promise<Survey> {
     const { source, target, tenure, lineage } = this.#parts;
     const { inheritance, storeId } = source;
     // Without its objects it could acknowledge nothing, and must not stop a writer that can.

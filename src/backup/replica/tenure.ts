@@ -51,7 +51,7 @@ export class Tenure {
   readonly #sent = new Set<string>();
   /** Former writers may still complete these points, but they then find this term, and tell nobody that one is safe. */
   readonly #skipped = new Set<number>();
-  #isClaimed = false;
+  #hasTerm = false;
   /** False while the next number may have been used. */
   #isReady = false;
   #hasWritten = false;
@@ -89,7 +89,7 @@ export class Tenure {
     return notes.some((note) => this.#isOfOtherStandby(note));
   }
 
-  /** The first claim is refused if another term follows these. */
+  /** The first term is refused if another term follows these. */
   succeed({ last }: Terms): void {
     this.#predecessor = last?.key ?? '';
   }
@@ -124,16 +124,16 @@ export class Tenure {
   }
 
   /** Fences every other writer. The result has all that they were ever told is replicated. */
-  async #claim(place: Target, storeId: Uint8Array, before: Survey): Promise<Survey> {
+  async #takeTerm(place: Target, storeId: Uint8Array, before: Survey): Promise<Survey> {
     const number = freeNumber(before);
     const term = termKey(number, this.#nonce, storeId.toHex(), this.#settings);
     this.#sent.add(term);
     await place.writeNote(term);
-    this.#isClaimed = true;
+    this.#hasTerm = true;
     const survey = await this.survey(place, storeId);
     const terms = this.#formerOf(place, survey.terms);
     // Another writer went on meanwhile. It is fenced now.
-    if (freeNumber({ ...survey, terms }) > number) return this.#claim(place, storeId, survey);
+    if (freeNumber({ ...survey, terms }) > number) return this.#takeTerm(place, storeId, survey);
     const isNamed = survey.latest === undefined ? survey.history?.includes(this.#nonce) : survey.history !== undefined;
     if (isNamed !== true) await place.writeNote(historyKey(term));
     const superseded = terms.filter((key) => this.#sent.has(key));
@@ -146,20 +146,20 @@ export class Tenure {
     return { ...survey, numbers: [...survey.numbers, ...skipped.slice(-SKIPPED_PRUNED_MAX)] };
   }
 
-  /** Claims the target unless this writer has before. Throws `ERR_MILLRACE_NOT_OWNER` if it may not write. */
+  /** Takes a term in the target unless this writer has before. Throws `ERR_MILLRACE_NOT_OWNER` if it may not write. */
   async enter(place: Target, storeId: Uint8Array, lineage: Lineage): Promise<Survey> {
     const unlessBehind = (survey: Survey): Survey => {
       this.refuseBehind(place, survey, lineage);
       return survey;
     };
-    if (this.#isClaimed) await this.check(place);
+    if (this.#hasTerm) await this.check(place);
     try {
       const survey = unlessBehind(await this.survey(place, storeId));
-      if (this.#isClaimed) this.#formerOf(place, survey.terms);
+      if (this.#hasTerm) this.#formerOf(place, survey.terms);
       else if (survey.latest === undefined && this.#sent.size === 0) questionEmpty(place, survey, storeId, lineage);
       // After a crash, the directory must not wait for its own term.
       if (!this.#isReady && survey.latest !== undefined) await lineage.add(this.#nonce, survey.latest.point);
-      return this.#isReady ? survey : unlessBehind(await this.#claim(place, storeId, survey));
+      return this.#isReady ? survey : unlessBehind(await this.#takeTerm(place, storeId, survey));
     } catch (error) {
       if (isMillraceError(error, 'ERR_MILLRACE_NOT_OWNER') || isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE'))
         await this.withdraw(place);
@@ -176,7 +176,7 @@ export class Tenure {
     return verdict;
   }
 
-  /** A rival whose claim fails withdraws its term, and a store must not stop for that. */
+  /** A rival that fails to take a term withdraws it, and a store must not stop for that. */
   async #outwaitRival(place: BackupPlace): Promise<Terms> {
     for (let looks = 1; ; looks += 1) {
       await this.#environment.timers.sleep(WITHDRAWAL_PAUSE);
@@ -237,7 +237,7 @@ export class Tenure {
     await Promise.allSettled([objects.delete([...this.#sent])]);
     this.#sent.clear();
     this.#skipped.clear();
-    this.#isClaimed = this.#isReady = false;
+    this.#hasTerm = this.#isReady = false;
   }
 
   #formerOf(place: BackupPlace, terms: readonly string[]): string[] {

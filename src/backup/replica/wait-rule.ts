@@ -3,7 +3,7 @@
  * `docs/guides/backup.md#the-first-change` describes its effects.
  */
 
-/** Milliseconds that an edit waits for a target that does not answer: for the claim, and after a quiet interval. */
+/** Milliseconds that an edit waits for a target that does not answer: for the term, and after a quiet interval. */
 const PATIENCE = 5_000;
 
 export interface WaitState {
@@ -65,7 +65,7 @@ export function waitStep(state: WaitState, event: WaitEvent): WaitStep {
       return patience === Infinity ? 'nothing' : 'goOn';
     case 'closing':
       if (state.hasOpened) return 'goOn';
-      // A short wait ends by itself, and a target that is answering may still grant the claim.
+      // A short wait ends by itself, and a target that is answering may still grant the term.
       return patience > PATIENCE && (state.isDown || !state.isAnswering) ? 'refuse' : 'nothing';
   }
 }

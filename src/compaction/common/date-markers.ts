@@ -117,7 +117,7 @@ export class DateMarkers {
     const last = runs.reduce((latest, run) => (run.endOffset > latest.endOffset ? run : latest));
     const { streamId } = last;
     const { epoch, runs: current } = await this.#coordinator.findRuns(streamId, last.endOffset - 1, ONE_RUN);
-    // Truncated since the claim: the offsets may be those of newer records.
+    // Truncated since the lease began: the offsets may be those of newer records.
     if (current[0]?.objectKey !== last.objectKey) return;
     const markers: DateMarker[] = [];
     for (const { objectKey, endOffset } of runs) {

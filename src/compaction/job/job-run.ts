@@ -1,4 +1,4 @@
-/** The life of one job: claimed, kept alive, run, committed; or given up, with nothing left behind. */
+/** The life of one job: leased, kept alive, run, committed; or given up, with nothing left behind. */
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
@@ -30,7 +30,7 @@ export interface JobEnvironment {
   readonly clock: Clock;
   readonly sleep: Sleep;
   readonly settings: CompactionSettings;
-  /** Who claims, for people that look at the jobs of a store. */
+  /** Who takes the lease, for people that look at the jobs of a store. */
   readonly worker: string;
   /** Where keys go that do not fit in memory. Default the system's temporary directory. */
   readonly spillDirectory?: string | undefined;
@@ -40,8 +40,8 @@ export interface JobEnvironment {
   readonly mayWait?: boolean;
   /** Gives the job up. */
   readonly signal: AbortSignal;
-  /** Told the live bytes that the claim has given the job. */
-  readonly claimed?: (bytes: number) => void;
+  /** Told the live bytes that the lease has given the job. */
+  readonly leased?: (bytes: number) => void;
 }
 
 /** What a job has done; `undefined` when its inputs were no longer to be had. */
@@ -66,7 +66,7 @@ export async function runPlan(plan: JobPlan, environment: JobEnvironment): Promi
   const { coordinator, worker, settings } = environment;
   const job = await coordinator.claimJob(worker, plan, settings.lease);
   if (job === undefined) return undefined;
-  environment.claimed?.(job.inputs.reduce((sum, { runs }) => runs.reduce((of, run) => of + run.byteLength, sum), 0));
+  environment.leased?.(job.inputs.reduce((sum, { runs }) => runs.reduce((of, run) => of + run.byteLength, sum), 0));
   return new JobRun(plan, job, environment).run();
 }
 
@@ -175,8 +175,8 @@ class JobRun {
   }
 
   /**
-   * Of the streams with tracking, or with runs in front of the log start, in the inputs. Asked for after the claim:
-   * from then on it can only become less.
+   * Of the streams with tracking, or with runs in front of the log start, in the inputs. Asked for after the lease
+   * began: from then on it can only become less.
    */
   async #neededTracking(): Promise<Map<number, readonly FoundRun[]>> {
     const { coordinator } = this.#environment;

@@ -1,4 +1,4 @@
-/** Decides where everything of a claimed job goes, before a byte is read. Pure. */
+/** Decides where everything of a leased job goes, before a byte is read. Pure. */
 import { required } from '../../base/assert.ts';
 import { atOnce, type Sliced } from '../../base/slices.ts';
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';

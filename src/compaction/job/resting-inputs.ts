@@ -31,7 +31,7 @@ export class RestingInputs {
     const now = this.#clock.monotonic();
     return {
       ...view,
-      objects: view.objects.map((object) => (this.isResting(object.key, now) ? { ...object, claimed: true } : object)),
+      objects: view.objects.map((object) => (this.isResting(object.key, now) ? { ...object, leased: true } : object)),
     };
   }
 

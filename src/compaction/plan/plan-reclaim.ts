@@ -19,7 +19,7 @@ export const LOGGED_BYTES: Readonly<Record<'output' | 'input' | 'step', number>>
 export function* planFreeingRewrites(request: PlanRequest, roomBytes: number): Sliced<JobPlan[]> {
   const { view, settings, limits = JOB_LIMITS } = request;
   const gainful = view.objects
-    .filter((object) => !object.claimed && costOf(object) < Math.min(object.bytes, roomBytes))
+    .filter((object) => !object.leased && costOf(object) < Math.min(object.bytes, roomBytes))
     .sort((left, right) => costOf(left) / left.bytes - costOf(right) / right.bytes);
   yield view.objects.length;
   const group: string[] = [];
@@ -38,7 +38,7 @@ export function* planFreeingRewrites(request: PlanRequest, roomBytes: number): S
 /** Key compaction of whole streams, and then of each object by itself, which copies less of other streams. */
 export function* planFreeingKeys(request: PlanRequest): Sliced<JobPlan[]> {
   const { view, limits = JOB_LIMITS } = request;
-  const available = view.objects.filter(({ claimed }) => !claimed);
+  const available = view.objects.filter(({ leased }) => !leased);
   const plans = yield* planKeyCompaction({ ...request, force: true, limits, available });
   // The steps of a sweep read each other's outputs, so they cannot be measured beforehand.
   const whole = plans.map(({ sweep, inputKeys }) => sweep?.window ?? inputKeys);

@@ -41,7 +41,7 @@ export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
   const settings = { ...request.settings, deleteGrace: isShortened ? shortGrace(grace.length) : grace.length };
   const { minAge } = settings;
   const isRipe = (object: ObjectFacts): boolean => object.generation === 0 || view.now - object.committedAt >= minAge;
-  let free = view.objects.filter((object) => !object.claimed && !isLater(object) && isWanted(object));
+  let free = view.objects.filter((object) => !object.leased && !isLater(object) && isWanted(object));
   let plans: Plan[] = [];
   for (const [rank, planner] of PLANNERS.entries()) {
     if (rank === DEADLINE_PLANNERS.length && minAge > 0 && !force) free = free.filter(isRipe);

@@ -85,7 +85,7 @@ export class ViewLoader {
         className,
         keyedParts,
         streamIds,
-        claimed: object.jobId !== undefined || isInlineKey(key),
+        leased: object.jobId !== undefined || isInlineKey(key),
         rewriteBy: rewriteByOf(object, dead, now, this.#settings),
         orphanedDeadline: orphanedDeadlineOf(object, dead),
         cleanBytes: cleanBytesOf(liveBytes - deadBytes, liveRuns, liveRuns + extraChunks),

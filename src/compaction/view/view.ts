@@ -14,7 +14,7 @@ export interface ObjectFacts {
   /** Largest timestamp of its records. */
   readonly lastTimestamp: number;
   /** Another job has it. */
-  readonly claimed: boolean;
+  readonly leased: boolean;
   /** Coordinator time by which a deletion deadline wants its dead bytes gone. */
   readonly rewriteBy: number | undefined;
   /** With records of deleted streams, whose rules are gone: the time that deadlines give it from its commit. */

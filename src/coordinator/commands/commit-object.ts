@@ -100,7 +100,9 @@ interface StreamPlace {
   epoch: number;
 }
 
-/** The run without its claims, `shift` further on. Spelled out: a spread costs 3 us, and a commit has thousands. */
+/**
+ * The run without its pending ids, `shift` further on. Spelled out: a spread costs 3 us, and a commit has thousands.
+ */
 export function placedRun(run: CommitRun, shift: number): CommitRun {
   return {
     streamId: run.streamId,

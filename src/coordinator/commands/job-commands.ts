@@ -15,11 +15,11 @@ import { decide, type Decision } from './decision.ts';
 const INPUTS_MAX = 10_000;
 const LEASE_MAX = 24 * 3_600_000;
 
-export function claimJob(...claim: Parameters<typeof claimJobSliced>): Decision<Job | undefined> {
-  return atOnce(claimJobSliced(...claim));
+export function leaseJob(...given: Parameters<typeof leaseJobSliced>): Decision<Job | undefined> {
+  return atOnce(leaseJobSliced(...given));
 }
 
-export function* claimJobSliced(
+export function* leaseJobSliced(
   state: State,
   worker: string,
   plan: JobPlan,

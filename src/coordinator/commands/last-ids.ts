@@ -1,9 +1,12 @@
-/** The publishers of one stream while the runs of a commit are placed: each claim is compared, and set with its run. */
+/**
+ * The publishers of one stream while the runs of a commit are placed: each pending id is compared, and set with its
+ * run.
+ */
 import { invalid } from '../../errors/argument-checks.ts';
 import { PUBLISHERS_MAX } from '../../limits/limits.ts';
 import { expiredProducers, EXPIRY_MARKER } from '../../record/producer-expiry.ts';
 import { isTransientPublisher } from '../../record/tracking-eviction.ts';
-import type { PublisherClaim, LastPublished } from '../runs.ts';
+import type { PendingLastId, LastPublished } from '../runs.ts';
 import type { StateEvent } from '../state/event.ts';
 import type { StreamRow } from '../state/rows.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';
@@ -19,29 +22,29 @@ export class LastIds {
     this.#stream = stream;
   }
 
-  /** Whether no record of the claims can have been stored through another writer. */
-  accepts(claims: readonly PublisherClaim[]): boolean {
+  /** Whether no record of the pending ids can have been stored through another writer. */
+  accepts(pendingIds: readonly PendingLastId[]): boolean {
     const seen = new Set<string>();
-    for (const { reference, previousId, publishingId } of claims) {
+    for (const { reference, previousId, publishingId } of pendingIds) {
       checkTrackingReference(reference);
       checkInteger(publishingId, 'a publishing id', previousId === undefined ? 0 : previousId + 1);
       if (seen.has(reference)) throw invalid(`a run names publisher ${reference} twice`);
       seen.add(reference);
     }
-    return claims.every(({ reference, previousId, firstId }) => {
+    return pendingIds.every(({ reference, previousId, firstId }) => {
       const lastPublished = this.#moved.get(reference) ?? this.#stream.publishers.get(reference);
       if (firstId !== undefined) return (lastPublished?.publishingId ?? -1) < firstId;
       return lastPublished?.publishingId === previousId;
     });
   }
 
-  /** `shift`: from offsets of the claims to those of the stream. */
+  /** `shift`: from offsets of the pending ids to those of the stream. */
   move(
-    claims: readonly PublisherClaim[],
+    pendingIds: readonly PendingLastId[],
     shift: number,
     { firstOffset, nextOffset }: { readonly firstOffset: number; readonly nextOffset: number },
   ): void {
-    for (const { reference, publishingId, offset } of claims) {
+    for (const { reference, publishingId, offset } of pendingIds) {
       checkInteger(offset + shift, 'the offset of a published record', firstOffset, nextOffset - 1);
       this.#moved.set(reference, { publishingId, offset: offset + shift });
     }

@@ -121,7 +121,7 @@ function dateCopies(state: State, { stream, replacements }: StreamReplacement): 
   }
 }
 
-/** Some of the output died between the claim and the commit, or is cut by a log start or a truncation. */
+/** Some of the output died between the start of the lease and the commit, or is cut by a log start or a truncation. */
 function mayHoldDeadBytes(state: State, object: ObjectRow, { runs }: JobCommitted['outputs'][number]): boolean {
   if (object.liveRuns < runs.length) return true;
   for (const row of rowsOf(state, object)) {

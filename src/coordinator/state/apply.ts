@@ -37,7 +37,7 @@ const CHANGES: { readonly [Type in SmallType]: (state: State, event: EventOf<Typ
   objectsAbandoned: abandonObjects,
   objectsGone: forgetBytes,
   laneAdvanced: (state, { wal }) => advanceLane(state, wal),
-  jobClaimed: claimJob,
+  jobClaimed: leaseJob,
   jobRenewed: (state, { jobId, leaseUntil }) => (state.job(jobId).leaseUntil = leaseUntil),
   jobEnded: (state, { jobId }) => endJob(state, jobId),
   tombstonesForgotten: forgetTombstones,
@@ -176,7 +176,7 @@ function truncateStream(state: State, { streamId, nextOffset, epoch }: Truncatio
   stream.epoch = epoch;
 }
 
-function claimJob(state: State, event: EventOf<'jobClaimed'>): void {
+function leaseJob(state: State, event: EventOf<'jobClaimed'>): void {
   assert(event.jobId === state.nextJobId, 'job ids count up');
   for (const objectNumber of event.inputs) {
     const object = state.object(objectNumber);

@@ -95,7 +95,7 @@ export function gapIn(state: State, stream: StreamRow, stretch: Stretch): Gap | 
       return { what: `a run ends at ${actual}, its parents at ${end}`, expected: end, actual };
     }
     if (expected === undefined) {
-      // At the front, parents may have been trimmed since the claim, and records below the log start be left out.
+      // At the front, parents may have been trimmed since the lease began, and records below the log start be left out.
       const most = isRow
         ? first
         : Math.max(state.runs.get(item.parents[0] as number, RUN.firstOffset), stream.firstOffset);

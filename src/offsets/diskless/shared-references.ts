@@ -36,7 +36,7 @@ export interface SharedReferencesHost {
    * A publisher's records entered the open slot generation. `previousId`: the id before them, as far as this process
    * knows.
    */
-  readonly claim: (
+  readonly addPendingId: (
     reference: string,
     previousId: number | undefined,
     publishingId: number,
@@ -339,7 +339,7 @@ export class SharedReferences implements StreamReferences {
   }
 
   published(reference: string, publishingId: number, offset: number, records: number = 1): void {
-    this.#host.claim(reference, this.#publishers.get(reference)?.publishingId, publishingId, offset, records);
+    this.#host.addPendingId(reference, this.#publishers.get(reference)?.publishingId, publishingId, offset, records);
     this.#publishers.set(reference, { publishingId, offset: NaN });
     this.#host.changed?.();
   }

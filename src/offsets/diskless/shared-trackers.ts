@@ -70,8 +70,8 @@ export class SharedTrackers extends Trackers<SharedReferences> {
       failed: this.#failed,
       maxInterval: this.#maxInterval,
       later: (milliseconds, callback) => this.#background.timers.after(milliseconds, callback),
-      claim: (reference, previousId, publishingId, offset, records) => {
-        this.#slotGeneration.claim(streamId, reference, previousId, publishingId, offset, records);
+      addPendingId: (reference, previousId, publishingId, offset, records) => {
+        this.#slotGeneration.addPendingId(streamId, reference, previousId, publishingId, offset, records);
       },
       beforeWrite: () => this.streams.flagMoves(),
       changed: () => void this.changed(stream),

@@ -14,14 +14,14 @@ import { firstPlace, followOffset, storedOffset } from './moves.ts';
 import { Queue } from './queue.ts';
 import { countEntries } from './trees.ts';
 
-export interface Claim {
+export interface Takeover {
   readonly journal: Journal;
   /** Absent for a new consumer. */
   readonly before: Summary | undefined;
 }
 
 /** Fences out every earlier instance. `undefined` if the consumer was stopped first. */
-export async function claim(consumer: Consumer, isResumed: boolean): Promise<Claim | undefined> {
+export async function takeLease(consumer: Consumer, isResumed: boolean): Promise<Takeover | undefined> {
   const { source, settings, state, copies } = consumer;
   const { durableOffset, nextOffset } = await rangeOf(state);
   const ends = { state: durableOffset, copies: (await rangeOf(copies)).durableOffset };
@@ -45,7 +45,7 @@ export async function claim(consumer: Consumer, isResumed: boolean): Promise<Cla
   return { journal, before };
 }
 
-export async function recover(consumer: Consumer, { journal, before }: Claim, isResumed: boolean): Promise<Backlog> {
+export async function recover(consumer: Consumer, { journal, before }: Takeover, isResumed: boolean): Promise<Backlog> {
   const { summary } = journal;
   const backlog = new Backlog(consumer, journal, await readQueues(consumer, summary));
   const wasMoved = await consumer.source.wasMoved(consumer.copies);

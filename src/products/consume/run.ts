@@ -12,7 +12,7 @@ import { Dispatcher } from './dispatcher.ts';
 import { alreadyRunning, noteSurvival, watch } from './instances.ts';
 import { withFirstGap } from './moves.ts';
 import type { Settings } from './options.ts';
-import { type Claim, claim, recover } from './recovery.ts';
+import { type Takeover, takeLease, recover } from './recovery.ts';
 import { Retries } from './retries.ts';
 import { Saver } from './saver.ts';
 import { onUncaught } from './uncaught.ts';
@@ -26,7 +26,7 @@ const STANDBY_INTERVAL = { here: 100, elsewhere: 2_000 } as const;
 interface Instance {
   isRunning: boolean;
   /** Whether it has had its turn. */
-  hasClaimed: boolean;
+  hasLeased: boolean;
   /** It goes on after a truncation, which is no crash. */
   isResumed: boolean;
   consumer?: Consumer;
@@ -50,7 +50,7 @@ export async function runConsumer(source: ConsumerSource, settings: Settings): P
   try {
     do {
       const { isRunning = false, overdue = new Map() as Overdue } = instances.get(id) ?? {};
-      const instance: Instance = { isRunning: true, hasClaimed: false, isResumed: false, overdue };
+      const instance: Instance = { isRunning: true, hasLeased: false, isResumed: false, overdue };
       try {
         source.stream.checkReadable();
         if (isRunning) throw alreadyRunning(settings);
@@ -61,7 +61,7 @@ export async function runConsumer(source: ConsumerSource, settings: Settings): P
         while (!isStopped() && (await runOnce(source, settings, instance)) === 'truncated') instance.isResumed = true;
         return;
       } catch (error) {
-        if (!settings.standby || !mayPass(source, instance, error) || (isStopped() && instance.hasClaimed)) throw error;
+        if (!settings.standby || !mayPass(source, instance, error) || (isStopped() && instance.hasLeased)) throw error;
         if (isRunning || instance.consumer !== undefined) earlier = instances.get(id);
       } finally {
         instance.isRunning = false;
@@ -139,37 +139,37 @@ async function checkExists(consumer: Consumer): Promise<void> {
 }
 
 async function runUntilStopped(consumer: Consumer, instance: Instance): Promise<void> {
-  const claimed = await claim(consumer, instance.isResumed);
-  if (claimed !== undefined) {
-    const [{ journal }, { closing }] = [claimed, consumer.source];
+  const takeover = await takeLease(consumer, instance.isResumed);
+  if (takeover !== undefined) {
+    const [{ journal }, { closing }] = [takeover, consumer.source];
     const enter = (phase: 'paused' | 'stopped'): Promise<void> => {
       // An orderly stop after an uncaught error counts as a crash, so that its record is found.
       journal.summary.phase = consumer.suspected.size > 0 ? 'running' : phase;
       return journal.flush().catch(consumer.fail);
     };
-    instance.hasClaimed = true;
+    instance.hasLeased = true;
     // At once, because a shutdown may not wait for the handlers.
     onAbort(consumer.stopping, () => void enter(closing.aborted ? 'stopped' : 'paused'));
     whenAborted(consumer.ended, watch(consumer, journal));
     whenAborted(consumer.ended, consumer.guardOffset());
-    await handleRecords(consumer, claimed, instance).catch(consumer.fail);
+    await handleRecords(consumer, takeover, instance).catch(consumer.fail);
     await enter('stopped');
     if (consumer.isTakenOver) await noteSurvival(consumer).catch(consumer.fail);
   }
   consumer.throwIfFailed();
 }
 
-async function handleRecords(consumer: Consumer, claimed: Claim, { isResumed, overdue }: Instance): Promise<void> {
+async function handleRecords(consumer: Consumer, takeover: Takeover, { isResumed, overdue }: Instance): Promise<void> {
   const [{ source, feed, stopping: signal }, { reference }] = [consumer, consumer.settings];
-  const { summary } = claimed.journal;
-  const backlog = await recover(consumer, claimed, isResumed);
+  const { summary } = takeover.journal;
+  const backlog = await recover(consumer, takeover, isResumed);
   const [caution, retries] = [new Caution(summary), new Retries(consumer, summary)];
-  const saver = new Saver(consumer, backlog, claimed.journal, caution);
+  const saver = new Saver(consumer, backlog, takeover.journal, caution);
   const dispatcher = new Dispatcher({ consumer, backlog, saver, caution, retries, overdue });
   const [{ onCaughtUp }, { skipped }] = [dispatcher, backlog];
   const options = { from: { reference }, follow: true, onTrimmed: 'skip', skipped, signal, onCaughtUp } as const;
   // Without a position, a feed would take the consumer for a new one, which has missed nothing.
-  const from = claimed.before !== undefined && summary.offset < 0 ? 0 : options.from;
+  const from = takeover.before !== undefined && summary.offset < 0 ? 0 : options.from;
   const batches = feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options);
   await dispatcher.run(feed === undefined && summary.offset < 0 ? withFirstGap(consumer, backlog, batches) : batches);
   await saver.saveIfDue('stop');

@@ -16,7 +16,7 @@ export async function appendChunks(
   options: BodyLineOptions,
 ): Promise<void> {
   const { settings, bodyMemory, lineMemory } = exchange.context;
-  const room = bodyMemory.claim(exchange);
+  const room = bodyMemory.roomFor(exchange);
   try {
     await appendLines(chunksOf(exchange, settings.maxBodyBytes), lineMemory, appender, {
       names: PARAMETER_NAMES,
@@ -40,7 +40,7 @@ export async function appendWhole(
   const maxBytes = atomicBytesMax(exchange);
   const collector = new RecordCollector(settings.maxLineBytes);
   const { records } = collector;
-  const room = bodyMemory.claim(exchange);
+  const room = bodyMemory.roomFor(exchange);
   // Headers for every line can make one chunk thousands of times its size, so room is asked for within chunks too.
   const appendOrThrow: AppendTarget['appendOrThrow'] = (lines) =>
     collector.appendOrThrow(lines).then((first) => room.hold(records.memoryBytes).then(() => first));

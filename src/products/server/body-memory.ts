@@ -30,7 +30,7 @@ export class BodyMemory {
     ];
   }
 
-  claim(client: { readonly withdrawal: AbortSignal }): BodyRoom {
+  roomFor(client: { readonly withdrawal: AbortSignal }): BodyRoom {
     const taken = new Set<Semaphore>();
     return {
       hold: async (bytes) => {

@@ -99,7 +99,7 @@ export async function withBody<T>(
   use: (body: Buffer) => T | Promise<T>,
 ): Promise<T> {
   const bytes = new ByteCollector();
-  const room = exchange.context.bodyMemory.claim(exchange);
+  const room = exchange.context.bodyMemory.roomFor(exchange);
   try {
     for await (const chunk of chunksOf(exchange, maxBytes)) {
       bytes.push(chunk);

@@ -14,15 +14,15 @@ import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
 import { RecordBatch } from '../../record/record-batch.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
-import type { SlotGenerationClaim } from '../../tracking/shared-slot-generation.ts';
+import type { SpannedPendingId } from '../../tracking/shared-slot-generation.ts';
 
 type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
 
-/** The claims of one publisher in the refused runs, in order. */
-export interface RefusedClaims {
+/** The pending ids of one publisher in the refused runs, in order. */
+export interface RefusedPendingIds {
   readonly streamId: number;
   readonly reference: string;
-  readonly claims: SlotGenerationClaim[];
+  readonly pendingIds: SpannedPendingId[];
   /** Set by `judge`. */
   lastPublished?: LastPublished | undefined;
 }
@@ -47,7 +47,7 @@ export class SlotGenerationResends {
   }
 
   /** Afterwards a publisher has a `conflict`, or its records up to its last id are duplicates. It may be repeated. */
-  async judge(publishers: readonly RefusedClaims[]): Promise<void> {
+  async judge(publishers: readonly RefusedPendingIds[]): Promise<void> {
     await sideBySide(publishers, async (publisher) => {
       publisher.lastPublished = await this.#trackers.refreshLastId(publisher.streamId, publisher.reference);
     });
@@ -67,15 +67,18 @@ export class SlotGenerationResends {
       this.#trackers.noteConflict(streamId, reference, missing);
       this.#trackers.refusalsOf(streamId, reference)?.notFound(unknown);
     }
-    for (const { streamId, reference, claims, lastPublished } of conflicting) {
-      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(claims), lastPublished?.publishingId ?? -1);
+    for (const { streamId, reference, pendingIds, lastPublished } of conflicting) {
+      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(pendingIds), lastPublished?.publishingId ?? -1);
     }
   }
 
   /** Rejects only in an outage, since a missing note must not stop the store. */
-  async #tellOthers({ streamId, reference, claims }: RefusedClaims, missing: readonly number[] = []): Promise<void> {
+  async #tellOthers(
+    { streamId, reference, pendingIds }: RefusedPendingIds,
+    missing: readonly number[] = [],
+  ): Promise<void> {
     try {
-      await this.#source.coordinator.noteRefusedIds(streamId, reference, idsOf(claims), addIds([], missing));
+      await this.#source.coordinator.noteRefusedIds(streamId, reference, idsOf(pendingIds), addIds([], missing));
     } catch (error) {
       if (!isMillraceError(error) || error.retryable) throw error;
     }
@@ -95,15 +98,18 @@ export class SlotGenerationResends {
     );
   }
 
-  *#searchesOf(publishers: readonly RefusedClaims[]): Sliced<OriginalsSearch[]> {
+  *#searchesOf(publishers: readonly RefusedPendingIds[]): Sliced<OriginalsSearch[]> {
     const records = yield* this.#recordsOf(new Set(publishers.map(({ streamId }) => streamId)));
     const searches: OriginalsSearch[] = [];
-    for (const { streamId, reference, claims, lastPublished } of publishers) {
+    for (const { streamId, reference, pendingIds, lastPublished } of publishers) {
       if (lastPublished === undefined) continue;
       const resent: Resent[] = [];
-      for (const span of claims.flatMap(({ spans }) => spans)) {
+      for (const span of pendingIds.flatMap(({ spans }) => spans)) {
         for (let index = 0; index < span.records && span.firstId + index <= lastPublished.publishingId; index += 1) {
-          const { key, value } = required(records.get(streamId)?.find(span.offset + index), 'a claim has its records');
+          const { key, value } = required(
+            records.get(streamId)?.find(span.offset + index),
+            'a pending id has its records',
+          );
           resent.push({ publishingId: span.firstId + index, key, value });
           yield 1;
         }
@@ -129,10 +135,10 @@ export class SlotGenerationResends {
   }
 }
 
-function idsOf(claims: readonly SlotGenerationClaim[]): IdRange {
-  return [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0];
+function idsOf(pendingIds: readonly SpannedPendingId[]): IdRange {
+  return [pendingIds[0]?.spans[0]?.firstId ?? 0, pendingIds.at(-1)?.publishingId ?? 0];
 }
 
-function nameOf({ streamId, reference }: Pick<RefusedClaims, 'streamId' | 'reference'>): string {
+function nameOf({ streamId, reference }: Pick<RefusedPendingIds, 'streamId' | 'reference'>): string {
   return `${streamId} ${reference}`;
 }

@@ -8,32 +8,32 @@ import { DUPLICATE, isDuplicate } from '../../append/durability.ts';
 import type { Lane } from '../../append/lane.ts';
 import { partitionPoint } from '../../publishers/refused-ids.ts';
 import { inSlices, type Sliced, visit } from '../../base/slices.ts';
-import type { CommitAnswer, PublisherClaim } from '../../coordinator/coordinator.ts';
+import type { CommitAnswer, PendingLastId } from '../../coordinator/coordinator.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushedRun } from '../../flush/flush-job.ts';
 import type { KeptRange, KeptRuns } from '../../flush/kept-frames.ts';
 import type { LocalBatch } from '../../flush/local-batches.ts';
-import type { LocalClaims } from '../../flush/local-claims.ts';
+import type { LocalPendingIds } from '../../flush/local-pending-ids.ts';
 import type { LocalSlotGeneration } from '../../flush/scheduler.ts';
-import type { SlotGenerationClaim, SlotGenerationNotes } from '../../tracking/shared-slot-generation.ts';
-import type { SlotGenerationResends, RefusedClaims } from '../../publishers/diskless/resends.ts';
+import type { SpannedPendingId, SlotGenerationNotes } from '../../tracking/shared-slot-generation.ts';
+import type { SlotGenerationResends, RefusedPendingIds } from '../../publishers/diskless/resends.ts';
 
 type Range = Pick<KeptRange, 'from' | 'to'>;
 
 /** The records of a run that are not known to be duplicates, by their offsets in the ring. */
 interface Content {
   readonly ranges: readonly KeptRange[];
-  readonly claims: readonly SlotGenerationClaim[];
+  readonly pendingIds: readonly SpannedPendingId[];
 }
 
-/** The records of one claim that are left out. They are duplicates, unless the claim is refused. */
+/** The records of one pending id that are left out. They are duplicates, unless the pending id is refused. */
 interface Dropped {
   readonly streamId: number;
   readonly ranges: readonly Range[];
   readonly refused: MillraceError | undefined;
 }
 
-/** Makes a claim that every coordinator refuses, since the publisher has a last id. */
+/** Makes a pending id that every coordinator refuses, since the publisher has a last id. */
 const REFUTED = { previousId: undefined, firstId: 0 } as const;
 
 export class SlotGenerationCommit implements LocalSlotGeneration {
@@ -42,15 +42,15 @@ export class SlotGenerationCommit implements LocalSlotGeneration {
   readonly #notes: SlotGenerationNotes;
   readonly #resends: SlotGenerationResends;
   readonly #lane: Pick<Lane, 'countDuplicates'>;
-  #claims: LocalClaims;
-  /** By `keyOf` the stream and the claim's offset. */
+  #pendingIds: LocalPendingIds;
+  /** By `keyOf` the stream and the pending id's offset. */
   readonly #dropped = new Map<string, Dropped>();
   readonly #outcomes = new Map<number, RunOutcome[]>();
   /** Of the runs that were refused, by `keyOf` their stream and start. A run keeps its start. */
   readonly #contents = new Map<string, Content>();
 
   constructor(notes: SlotGenerationNotes, resends: SlotGenerationResends, lane: Pick<Lane, 'countDuplicates'>) {
-    this.#claims = notes.claims;
+    this.#pendingIds = notes.pendingIds;
     this.batches = notes.batches;
     this.#notes = notes;
     this.#resends = resends;
@@ -58,10 +58,12 @@ export class SlotGenerationCommit implements LocalSlotGeneration {
   }
 
   /** An id that passed those of an earlier conflict would make their resend look like a duplicate. */
-  get claims(): LocalClaims {
-    const checked = (streamId: number, claim: PublisherClaim): PublisherClaim =>
-      this.#resends.conflict(streamId, claim.reference) === undefined ? claim : { ...claim, ...REFUTED };
-    return new Map([...this.#claims].map(([id, claims]) => [id, claims.map((claim) => checked(id, claim))]));
+  get pendingIds(): LocalPendingIds {
+    const checked = (streamId: number, pendingId: PendingLastId): PendingLastId =>
+      this.#resends.conflict(streamId, pendingId.reference) === undefined ? pendingId : { ...pendingId, ...REFUTED };
+    return new Map(
+      [...this.#pendingIds].map(([id, pendingIds]) => [id, pendingIds.map((pendingId) => checked(id, pendingId))]),
+    );
   }
 
   /** Complete once `settle` has resolved with true. */
@@ -87,13 +89,13 @@ export class SlotGenerationCommit implements LocalSlotGeneration {
 
   /** By `keyOf` stream and reference. */
   async #lastIds(runs: readonly FlushedRun[]): Promise<Map<string, number | undefined>> {
-    const publishers = new Map<string, RefusedClaims>();
+    const publishers = new Map<string, RefusedPendingIds>();
     for (const run of runs) {
       const { streamId } = run;
-      for (const claim of this.#contentOf(run).claims) {
-        const { reference } = claim;
-        const publisher = publishers.getOrInsert(keyOf(streamId, reference), { streamId, reference, claims: [] });
-        publisher.claims.push(claim);
+      for (const pendingId of this.#contentOf(run).pendingIds) {
+        const { reference } = pendingId;
+        const publisher = publishers.getOrInsert(keyOf(streamId, reference), { streamId, reference, pendingIds: [] });
+        publisher.pendingIds.push(pendingId);
       }
     }
     await this.#resends.judge([...publishers.values()]);
@@ -132,45 +134,45 @@ export class SlotGenerationCommit implements LocalSlotGeneration {
   /** Prepares the next flush. Returns whether anything is left for it. */
   *#keep(refused: readonly FlushedRun[], lastIds: Map<string, number | undefined>): Sliced<boolean> {
     const kept = new Map<number, KeptRange[][]>();
-    const claimed = new Map<number, PublisherClaim[]>();
+    const pending = new Map<number, PendingLastId[]>();
     for (const run of refused) {
       const { streamId, localOffset } = run;
       const content = this.#contentOf(run);
       const holes: Range[] = [];
-      const claims: SlotGenerationClaim[] = [];
-      for (const claim of content.claims) {
-        const key = keyOf(streamId, claim.reference);
-        const rest = this.#restOf(streamId, claim, lastIds.get(key), holes);
-        yield 1 + claim.spans.length;
+      const pendingIds: SpannedPendingId[] = [];
+      for (const pendingId of content.pendingIds) {
+        const key = keyOf(streamId, pendingId.reference);
+        const rest = this.#restOf(streamId, pendingId, lastIds.get(key), holes);
+        yield 1 + pendingId.spans.length;
         if (rest === undefined) continue;
-        claims.push(rest);
+        pendingIds.push(rest);
         lastIds.set(key, rest.publishingId);
       }
       const ranges = rangesWithout(content.ranges, holes, localOffset);
-      this.#contents.set(keyOf(streamId, localOffset), { ranges, claims });
+      this.#contents.set(keyOf(streamId, localOffset), { ranges, pendingIds });
       if (ranges.length > 0) kept.getOrInsert(streamId, []).push(ranges);
-      for (const claim of claims) {
-        const { from, at } = ranges[partitionPoint(ranges, ({ to }) => to <= claim.offset)] as KeptRange;
-        claimed.getOrInsert(streamId, []).push({ ...claim, offset: claim.offset - from + at });
+      for (const pendingId of pendingIds) {
+        const { from, at } = ranges[partitionPoint(ranges, ({ to }) => to <= pendingId.offset)] as KeptRange;
+        pending.getOrInsert(streamId, []).push({ ...pendingId, offset: pendingId.offset - from + at });
       }
     }
     this.kept = kept;
-    this.#claims = claimed;
+    this.#pendingIds = pending;
     this.batches = this.batches.filter(({ isJudged }) => !isJudged);
     return kept.size > 0 || this.batches.length > 0;
   }
 
-  /** What is flushed again of a claim. Its other records are added to `holes`. */
+  /** What is flushed again of a pending id. Its other records are added to `holes`. */
   #restOf(
     streamId: number,
-    claim: SlotGenerationClaim,
+    pendingId: SpannedPendingId,
     lastId: number | undefined,
     holes: Range[],
-  ): SlotGenerationClaim | undefined {
-    const refused = this.#resends.conflict(streamId, claim.reference);
+  ): SpannedPendingId | undefined {
+    const refused = this.#resends.conflict(streamId, pendingId.reference);
     const count = holes.length;
-    const rest = claimAfter(claim, refused === undefined ? lastId : Infinity, holes);
-    const key = keyOf(streamId, claim.offset);
+    const rest = pendingIdAfter(pendingId, refused === undefined ? lastId : Infinity, holes);
+    const key = keyOf(streamId, pendingId.offset);
     const ranges = holes.slice(count).concat(this.#dropped.get(key)?.ranges ?? []);
     this.#dropped.set(key, { streamId, ranges, refused });
     return rest;
@@ -180,24 +182,24 @@ export class SlotGenerationCommit implements LocalSlotGeneration {
     const known = this.#contents.get(keyOf(streamId, from));
     if (known !== undefined) return known;
     const to = from + nextOffset;
-    const claims = this.#notes.claims.get(streamId) ?? [];
-    const countBelow = (end: number): number => partitionPoint(claims, ({ offset }) => offset < end);
-    return { ranges: [{ from, to, at: from }], claims: claims.slice(countBelow(from), countBelow(to)) };
+    const pendingIds = this.#notes.pendingIds.get(streamId) ?? [];
+    const countBelow = (end: number): number => partitionPoint(pendingIds, ({ offset }) => offset < end);
+    return { ranges: [{ from, to, at: from }], pendingIds: pendingIds.slice(countBelow(from), countBelow(to)) };
   }
 }
 
-/** The claim of the records above `previousId`, if there are any. The others are added to `holes`. */
-function claimAfter(
-  claim: SlotGenerationClaim,
+/** The pending id of the records above `previousId`, if there are any. The others are added to `holes`. */
+function pendingIdAfter(
+  pendingId: SpannedPendingId,
   previousId: number | undefined,
   holes: Range[],
-): SlotGenerationClaim | undefined {
-  const spans = claim.spans.flatMap(({ firstId, offset, records }) => {
+): SpannedPendingId | undefined {
+  const spans = pendingId.spans.flatMap(({ firstId, offset, records }) => {
     const stored = Math.max(0, Math.min(records, (previousId ?? -1) - firstId + 1));
     if (stored > 0) holes.push({ from: offset, to: offset + stored });
     return stored === records ? [] : { firstId: firstId + stored, offset: offset + stored, records: records - stored };
   });
-  return spans[0] && { ...claim, previousId, firstId: spans[0].firstId, spans };
+  return spans[0] && { ...pendingId, previousId, firstId: spans[0].firstId, spans };
 }
 
 /** What the holes leave of the ranges, numbered from `at` on. Each hole lies within one range. */

@@ -24,7 +24,7 @@ async function pairs(coordinator: Coordinator, count: number): Promise<{ one: nu
   return { one, two, keys };
 }
 
-async function claim(coordinator: Coordinator, keys: readonly string[]): Promise<Job> {
+async function lease(coordinator: Coordinator, keys: readonly string[]): Promise<Job> {
   const job = await coordinator.claimJob('worker', planOf(keys), LEASE);
   assert.ok(job !== undefined);
   return job;
@@ -50,17 +50,17 @@ export function jobs(bench: Bench): void {
     }
   });
 
-  claims(bench);
+  leases(bench);
   swaps(bench);
   meanwhile(bench);
   coverage(bench);
 }
 
-function claims({ test, coordinator, clock, reopen }: Bench): void {
-  test('a claim describes its inputs and their streams, and holds them', async () => {
+function leases({ test, coordinator, clock, reopen }: Bench): void {
+  test('a lease describes its inputs and their streams, and holds them', async () => {
     const { one, two, keys } = await pairs(coordinator, 3);
     await coordinator.trim(two, 15);
-    const job = await claim(coordinator, keys.slice(0, 2));
+    const job = await lease(coordinator, keys.slice(0, 2));
     assert.deepEqual(
       job.inputs.map(({ key }) => key),
       keys.slice(0, 2),
@@ -94,22 +94,22 @@ function claims({ test, coordinator, clock, reopen }: Bench): void {
     );
   });
 
-  test('an object is an input of one live job at most, and a claim takes all or nothing', async () => {
+  test('an object is an input of one live job at most, and a lease takes all or nothing', async () => {
     const { keys } = await pairs(coordinator, 3);
-    await claim(coordinator, [keys[1]!]);
+    await lease(coordinator, [keys[1]!]);
     await reopen();
     assert.equal(await coordinator.claimJob('other', planOf(keys), LEASE), undefined);
     assert.ok((await coordinator.claimJob('other', planOf([keys[0]!, keys[2]!]), LEASE)) !== undefined);
   });
 
-  test('only one of many claims at the same time gets the objects', async () => {
+  test('only one of many leases at the same time gets the objects', async () => {
     const { keys } = await pairs(coordinator, 2);
     const workers = Array.from({ length: 10 }, (_, index) => coordinator.claimJob(`w${index}`, planOf(keys), LEASE));
     const won = (await Promise.all(workers)).filter((job) => job !== undefined);
     assert.equal(won.length, 1);
   });
 
-  test('what is not committed cannot be claimed', async () => {
+  test('what is not committed cannot be leased', async () => {
     const { one, two, keys } = await pairs(coordinator, 2);
     const reserved = await reserveKey(coordinator);
     assert.equal(await coordinator.claimJob('w', planOf([keys[0]!, reserved]), LEASE), undefined);
@@ -125,17 +125,17 @@ function claims({ test, coordinator, clock, reopen }: Bench): void {
 
   test('a released job frees its inputs, once', async () => {
     const { keys } = await pairs(coordinator, 1);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     assert.equal(await coordinator.releaseJob(job.jobId, 'not the token'), false);
     assert.equal(await coordinator.releaseJob(job.jobId, job.token), true);
     assert.equal(await coordinator.releaseJob(job.jobId, job.token), false);
     assert.equal(await coordinator.renewJob(job.jobId, job.token, LEASE), false);
-    await claim(coordinator, keys);
+    await lease(coordinator, keys);
   });
 
-  test('a lease ends by the clock: then others may claim, and the old token is worth nothing', async () => {
+  test('a lease ends by the clock: then others may lease the inputs, and the old token is worth nothing', async () => {
     const { keys } = await pairs(coordinator, 2);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     clock.advance(LEASE - 1);
     assert.equal(await coordinator.claimJob('other', planOf(keys), LEASE), undefined);
     assert.equal(await coordinator.renewJob(job.jobId, job.token, LEASE), true);
@@ -145,7 +145,7 @@ function claims({ test, coordinator, clock, reopen }: Bench): void {
     const output = mergedOutput(job, await reserveKey(coordinator));
     await assert.rejects(coordinator.commitJob(commitOf(job, [output])), lost);
     assert.equal(await coordinator.renewJob(job.jobId, job.token, LEASE), false);
-    const next = await claim(coordinator, keys);
+    const next = await lease(coordinator, keys);
     await assert.rejects(coordinator.commitJob(commitOf(job, [output])), lost);
     await assert.rejects(coordinator.commitJob(commitOf({ ...next, token: job.token }, [output])), lost);
     await coordinator.commitJob(commitOf(next, [output]));
@@ -153,7 +153,7 @@ function claims({ test, coordinator, clock, reopen }: Bench): void {
 
   test('expired jobs are ended by the sweep', async () => {
     const { keys } = await pairs(coordinator, 1);
-    await claim(coordinator, keys);
+    await lease(coordinator, keys);
     clock.advance(LEASE);
     assert.deepEqual(await coordinator.expire(), { reservations: 0, jobs: 1, tombstones: 0 });
     assert.deepEqual(await coordinator.jobs(), []);
@@ -164,7 +164,7 @@ function claims({ test, coordinator, clock, reopen }: Bench): void {
 function swaps({ test, coordinator, clock, reopen }: Bench): void {
   test('a commit swaps inputs for outputs in one step, and offsets stay what they were', async () => {
     const { one, two, keys } = await pairs(coordinator, 4);
-    const job = await claim(coordinator, keys.slice(1, 3));
+    const job = await lease(coordinator, keys.slice(1, 3));
     const output = mergedOutput(job, await reserveKey(coordinator));
     assert.deepEqual(await coordinator.commitJob(commitOf(job, [output])), { replayed: false });
     await reopen();
@@ -195,7 +195,7 @@ function swaps({ test, coordinator, clock, reopen }: Bench): void {
 
   test('a repeated commit of a job is answered and changes nothing', async () => {
     const { keys } = await pairs(coordinator, 2);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     const commit = commitOf(job, [mergedOutput(job, await reserveKey(coordinator))]);
     await coordinator.commitJob(commit);
     await reopen();
@@ -208,7 +208,7 @@ function swaps({ test, coordinator, clock, reopen }: Bench): void {
 
   test('outputs may be several, and inputs not neighbours', async () => {
     const { one, keys } = await pairs(coordinator, 5);
-    const job = await claim(coordinator, [keys[0]!, keys[2]!, keys[3]!]);
+    const job = await lease(coordinator, [keys[0]!, keys[2]!, keys[3]!]);
     const whole = mergedOutput(job, await reserveKey(coordinator));
     const parts = [
       { ...whole, runs: whole.runs.filter(({ streamId }) => streamId === one) },
@@ -225,7 +225,7 @@ function swaps({ test, coordinator, clock, reopen }: Bench): void {
 
   test('a key compaction leaves offsets without records', async () => {
     const { one, keys } = await pairs(coordinator, 2);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     const output = mergedOutput(job, await reserveKey(coordinator));
     const runs = output.runs.map((run) => ({ ...run, records: 3 }));
     await coordinator.commitJob(commitOf(job, [{ ...output, runs }]));
@@ -235,9 +235,9 @@ function swaps({ test, coordinator, clock, reopen }: Bench): void {
 }
 
 function meanwhile({ test, coordinator }: Bench): void {
-  test('runs trimmed between claim and commit become dead bytes of the output', async () => {
+  test('runs trimmed during the lease become dead bytes of the output', async () => {
     const { one, two, keys } = await pairs(coordinator, 3);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     await coordinator.trim(one, 15);
     await coordinator.trim(two, 30);
     const output = mergedOutput(job, await reserveKey(coordinator));
@@ -252,7 +252,7 @@ function meanwhile({ test, coordinator }: Bench): void {
 
   test('when all of it died meanwhile, the output is deleting at once', async () => {
     const { one, two, keys } = await pairs(coordinator, 2);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     const output = mergedOutput(job, await reserveKey(coordinator));
     await coordinator.deleteStream(one);
     await coordinator.trim(two, 20);
@@ -260,9 +260,9 @@ function meanwhile({ test, coordinator }: Bench): void {
     assert.deepEqual(await coordinator.classifyKeys([output.key]), ['deleting']);
   });
 
-  test('runs truncated between claim and commit end where the truncation says', async () => {
+  test('runs truncated during the lease end where the truncation says', async () => {
     const { one, two, keys } = await pairs(coordinator, 3);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     await coordinator.truncateStream({ streamId: one, nextOffset: 14, epoch: 1 });
     await coordinator.truncateStream({ streamId: two, nextOffset: 10, epoch: 1 });
     await commitRuns(coordinator, [sampleRun(one, 14, 3, { epoch: 1 })]);
@@ -275,9 +275,9 @@ function meanwhile({ test, coordinator }: Bench): void {
     assert.equal((await coordinator.streamTotals(one)).records, 17);
   });
 
-  test('appends between claim and commit stay where they are', async () => {
+  test('appends during the lease stay where they are', async () => {
     const { one, keys } = await pairs(coordinator, 2);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     await commitRuns(coordinator, [sampleRun(one, 20, 10)]);
     await coordinator.commitJob(commitOf(job, [mergedOutput(job, await reserveKey(coordinator))]));
     assert.deepEqual(spans(await allRuns(coordinator, one)), [
@@ -289,7 +289,7 @@ function meanwhile({ test, coordinator }: Bench): void {
   test('a rewrite may leave out what lies below the log start, also inside a run', async () => {
     const { one, keys } = await pairs(coordinator, 2);
     await coordinator.trim(one, 5);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     const output = mergedOutput(job, await reserveKey(coordinator));
     const runs = output.runs.map((run) => (run.streamId === one ? { ...run, firstOffset: 5, records: 15 } : run));
     await coordinator.commitJob(commitOf(job, [{ ...output, runs }]));
@@ -340,7 +340,7 @@ function coverage({ test, coordinator, clock }: Bench): void {
   for (const [what, fault] of faults) {
     test(`a commit that ${what} is a conflict and changes nothing`, async () => {
       const { one, keys } = await pairs(coordinator, 3);
-      const job = await claim(coordinator, keys.slice(1));
+      const job = await lease(coordinator, keys.slice(1));
       const output = mergedOutput(job, await reserveKey(coordinator));
       const before = await allRuns(coordinator, one);
       await assert.rejects(coordinator.commitJob({ ...commitOf(job, [output]), ...fault(output) }), conflict);
@@ -357,7 +357,7 @@ function coverage({ test, coordinator, clock }: Bench): void {
     const { keys } = await pairs(coordinator, 1);
     const expired = await reserveKey(coordinator);
     clock.advance(BENCH_TIMES.reservationTtl);
-    const job = await claim(coordinator, keys);
+    const job = await lease(coordinator, keys);
     for (const key of [expired, keys[0]!, 'nothing']) {
       await assert.rejects(coordinator.commitJob(commitOf(job, [mergedOutput(job, key)])), conflict);
     }

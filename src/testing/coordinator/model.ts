@@ -175,7 +175,7 @@ export class CoordinatorModel {
     this.#settle();
   }
 
-  /** Whether a claim of these objects would succeed. */
+  /** Whether a lease of these objects would succeed. */
   claimable(keys: readonly string[]): boolean {
     return keys.every((key) => {
       if (this.objects.get(key)?.state !== 'committed') return false;
@@ -183,7 +183,7 @@ export class CoordinatorModel {
     });
   }
 
-  claimed(jobId: number, token: string, inputKeys: readonly string[], leaseMs: number): void {
+  leased(jobId: number, token: string, inputKeys: readonly string[], leaseMs: number): void {
     for (const [other, job] of this.jobs)
       if (job.inputKeys.some((key) => inputKeys.includes(key))) this.jobs.delete(other);
     this.jobs.set(jobId, { token, inputKeys, leaseUntil: this.#now + leaseMs });

@@ -1,16 +1,16 @@
 /** Consumers and publishers of stores whose logs carry no tracking. */
 import assert from 'node:assert/strict';
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
-import type { CommitAnswer, Coordinator, PublisherClaim } from '../../coordinator/coordinator.ts';
+import type { CommitAnswer, Coordinator, PendingLastId } from '../../coordinator/coordinator.ts';
 import { commitRuns, makeStream, offsetMap, reserveKey, sampleCommit, sampleRun } from './samples.ts';
 import type { Bench } from './bench.ts';
 
-function claim(
+function pendingId(
   reference: string,
   previousId: number | undefined,
   publishingId: number,
   offset: number,
-): PublisherClaim {
+): PendingLastId {
   return { reference, previousId, publishingId, offset };
 }
 
@@ -18,7 +18,7 @@ function claim(
 async function publish(
   coordinator: Coordinator,
   streamId: number,
-  ...publishers: readonly PublisherClaim[]
+  ...publishers: readonly PendingLastId[]
 ): Promise<CommitAnswer> {
   const key = await reserveKey(coordinator);
   return coordinator.commitObject(sampleCommit(key, [sampleRun(streamId, 0, 10, { publishers })], { relative: true }));
@@ -44,11 +44,13 @@ export function references({ test, coordinator, reopen }: Bench): void {
 
   test('the publisher whose latest record lies lowest is forgotten when there is one too many', async () => {
     const streamId = await makeStream(coordinator, 'written');
-    const publishers = Array.from({ length: PUBLISHERS_MAX }, (_, index) => claim(`p${index}`, undefined, 1, index));
+    const publishers = Array.from({ length: PUBLISHERS_MAX }, (_, index) =>
+      pendingId(`p${index}`, undefined, 1, index),
+    );
     const runs = [sampleRun(streamId, 0, PUBLISHERS_MAX, { publishers })];
     await coordinator.commitObject(sampleCommit(await reserveKey(coordinator), runs, { relative: true }));
-    await publish(coordinator, streamId, claim('p0', 1, 2, 0));
-    await publish(coordinator, streamId, claim('one more', undefined, 1, 9));
+    await publish(coordinator, streamId, pendingId('p0', 1, 2, 0));
+    await publish(coordinator, streamId, pendingId('one more', undefined, 1, 9));
     assert.equal(await coordinator.publisherMark(streamId, 'p1'), undefined);
     assert.deepEqual(
       [await coordinator.publisherMark(streamId, 'p0'), await coordinator.publisherMark(streamId, 'p2')],
@@ -114,7 +116,7 @@ export function references({ test, coordinator, reopen }: Bench): void {
 
   test('a stream takes its consumers and publishers with it', async () => {
     const streamId = await makeStream(coordinator, 'read');
-    await publish(coordinator, streamId, claim('p', undefined, 4, 9));
+    await publish(coordinator, streamId, pendingId('p', undefined, 4, 9));
     await coordinator.storeOffsets(streamId, offsetMap({ a: 3 }));
     await coordinator.deleteStream(streamId);
     const missing = { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' };
@@ -126,8 +128,8 @@ export function references({ test, coordinator, reopen }: Bench): void {
   test('a publisher moves with the run that holds its records', async () => {
     const streamId = await makeStream(coordinator, 'written');
     assert.equal(await coordinator.publisherMark(streamId, 'p'), undefined);
-    await publish(coordinator, streamId, claim('p', undefined, 0, 4), claim('q', undefined, 7, 9));
-    await publish(coordinator, streamId, claim('p', 0, 30, 2));
+    await publish(coordinator, streamId, pendingId('p', undefined, 0, 4), pendingId('q', undefined, 7, 9));
+    await publish(coordinator, streamId, pendingId('p', 0, 30, 2));
     await reopen();
     assert.deepEqual(await coordinator.publisherMark(streamId, 'p'), { publishingId: 30, offset: 12 });
     assert.deepEqual(await coordinator.publisherMark(streamId, 'q'), { publishingId: 7, offset: 9 });
@@ -136,8 +138,8 @@ export function references({ test, coordinator, reopen }: Bench): void {
   test('a run is refused alone when a publisher of its has moved on, also when it is committed again', async () => {
     const streamId = await makeStream(coordinator, 'written');
     const other = await makeStream(coordinator, 'other');
-    await publish(coordinator, streamId, claim('p', undefined, 5, 9));
-    const publishers = [claim('fresh', undefined, 1, 0), claim('p', undefined, 6, 9)];
+    await publish(coordinator, streamId, pendingId('p', undefined, 5, 9));
+    const publishers = [pendingId('fresh', undefined, 1, 0), pendingId('p', undefined, 6, 9)];
     const runs = [sampleRun(streamId, 0, 10, { publishers }), sampleRun(other, 0, 10)];
     const commit = sampleCommit(await reserveKey(coordinator), runs, { relative: true });
     const answer = await coordinator.commitObject(commit);
@@ -155,7 +157,7 @@ export function references({ test, coordinator, reopen }: Bench): void {
   test('an object of which every run is refused is deleted', async () => {
     const streamId = await makeStream(coordinator, 'written');
     const key = await reserveKey(coordinator);
-    const runs = [sampleRun(streamId, 0, 10, { publishers: [claim('p', 3, 6, 9)] })];
+    const runs = [sampleRun(streamId, 0, 10, { publishers: [pendingId('p', 3, 6, 9)] })];
     const { runs: answers } = await coordinator.commitObject(sampleCommit(key, runs, { relative: true }));
     assert.equal(answers[0]?.refused, true);
     assert.deepEqual(await coordinator.classifyKeys([key]), ['deleting']);
@@ -165,27 +167,27 @@ export function references({ test, coordinator, reopen }: Bench): void {
     ['behind', 4],
     ['ahead of', 6],
   ] as const) {
-    test(`a claim from ${who} where its publisher is says that somebody else has published`, async () => {
+    test(`a pending id from ${who} where its publisher is says that somebody else has published`, async () => {
       const streamId = await makeStream(coordinator, 'written');
-      await publish(coordinator, streamId, claim('p', undefined, 5, 9));
-      const { runs } = await publish(coordinator, streamId, claim('p', previousId, 7, 0));
+      await publish(coordinator, streamId, pendingId('p', undefined, 5, 9));
+      const { runs } = await publish(coordinator, streamId, pendingId('p', previousId, 7, 0));
       assert.equal(runs[0]?.refused, true);
       assert.deepEqual(await coordinator.publisherMark(streamId, 'p'), { publishingId: 5, offset: 9 });
       assert.equal((await coordinator.streamTotals(streamId)).nextOffset, 10);
     });
   }
 
-  test('claims that cannot be are refused before anything changes', async () => {
+  test('pending ids that cannot be are refused before anything changes', async () => {
     const streamId = await makeStream(coordinator, 'written');
     const invalid = { code: 'ERR_MILLRACE_INVALID_ARGUMENT' };
-    await assert.rejects(publish(coordinator, streamId, claim('p', undefined, 5, 10)), invalid);
-    await assert.rejects(publish(coordinator, streamId, claim('p', 5, 5, 0)), invalid);
-    await assert.rejects(publish(coordinator, streamId, claim('p', undefined, -1, 0)), invalid);
+    await assert.rejects(publish(coordinator, streamId, pendingId('p', undefined, 5, 10)), invalid);
+    await assert.rejects(publish(coordinator, streamId, pendingId('p', 5, 5, 0)), invalid);
+    await assert.rejects(publish(coordinator, streamId, pendingId('p', undefined, -1, 0)), invalid);
     await assert.rejects(
-      publish(coordinator, streamId, claim('p', undefined, 1, 0), claim('p', undefined, 2, 1)),
+      publish(coordinator, streamId, pendingId('p', undefined, 1, 0), pendingId('p', undefined, 2, 1)),
       invalid,
     );
-    await assert.rejects(publish(coordinator, streamId, claim('', undefined, 1, 0)), {
+    await assert.rejects(publish(coordinator, streamId, pendingId('', undefined, 1, 0)), {
       code: 'ERR_MILLRACE_INVALID_REFERENCE',
     });
     assert.equal((await coordinator.streamTotals(streamId)).nextOffset, 0);

@@ -121,13 +121,13 @@ suite('the watch over deadlines', () => {
   test('passes on to the outputs what died while a job copied it, and nothing older', () => {
     const watch = new DeadlineWatch();
     watch.died(runs('old'), 100, 50);
-    const claim = watch.claimed();
+    const lease = watch.leased();
     watch.died(runs('new'), 100, 50);
     const outputs = [
       { key: 'output', runs: [{ streamId: 1 }] },
       { key: 'of others', runs: [{ streamId: 2 }] },
     ];
-    watch.replaced(['old', 'new'], outputs, claim);
+    watch.replaced(['old', 'new'], outputs, lease);
     watch.gone(['old', 'new'], 130);
     watch.gone(['output', 'of others'], 160);
     assert.deepEqual([watch.met, watch.missed, watch.worstLateness], [2, 1, 10]);

@@ -139,7 +139,7 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     );
   });
 
-  test('of those that claim the same inputs, one gets the job and nobody waits', async () => {
+  test('of those that lease the same inputs, one gets the job and nobody waits', async () => {
     const streamId = await makeStream(first(), 'a');
     const inputKeys: string[] = [];
     for (let index = 0; index < 4; index += 1)
@@ -153,7 +153,7 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     assert.equal(jobs.filter((job) => job !== undefined).length, 1);
   });
 
-  test('a claim that has lost the first input to a rival locks no other', async () => {
+  test('a lease that has lost the first input to a rival locks no other', async () => {
     const streamId = await makeStream(first(), 'a');
     const inputKeys: string[] = [];
     for (const offset of [0, 1]) inputKeys.push(await commitRuns(first(), [sampleRun(streamId, offset, 1)]));
@@ -166,7 +166,7 @@ describe('PostgreSQL coordinator with several writers', { skip }, () => {
     assert.deepEqual([job, await locker()], [undefined, earlier]);
   });
 
-  test('an object that another transaction is changing is not waited for by a claim', async () => {
+  test('an object that another transaction is changing is not waited for by a lease', async () => {
     const streamId = await makeStream(first(), 'a');
     const key = await commitRuns(first(), [sampleRun(streamId, 0, 1)]);
     const plan = { kind: 'merge', inputKeys: [key], hints: {} } as const;

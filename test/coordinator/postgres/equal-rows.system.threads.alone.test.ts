@@ -71,8 +71,14 @@ describe('the same history of two processes', { skip: 'missing' in found && foun
       const run = sampleRun(streamId, 0, 1 + random.below(3));
       if (random.below(3) > 0) return run;
       const id = random.below(8) === 0 ? 0 : (publishingId += 1);
-      const claim = { reference: pick(PUBLISHERS), previousId: undefined, firstId: id, publishingId: id, offset: 0 };
-      return { ...run, publishers: [claim] };
+      const pendingId = {
+        reference: pick(PUBLISHERS),
+        previousId: undefined,
+        firstId: id,
+        publishingId: id,
+        offset: 0,
+      };
+      return { ...run, publishers: [pendingId] };
     };
     const commit = async (who: typeof usual): Promise<unknown> => {
       const runs = [...ids.filter(() => random.below(3) > 0), ...deleted.splice(0)].map(runOf);

@@ -90,7 +90,7 @@ describe('PostgreSQL coordinator under faults', { skip }, () => {
       );
     });
 
-    test(`a claim whose COMMIT meets ${fate} does not lock itself out`, async () => {
+    test(`a lease whose COMMIT meets ${fate} does not lock itself out`, async () => {
       const streamId = await makeStream(witness, 'a');
       const key = await commitRuns(witness, [sampleRun(streamId, 0, 5)]);
       onceAt(fate, atCommit);

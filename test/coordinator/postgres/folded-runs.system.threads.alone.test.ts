@@ -27,8 +27,8 @@ describe('a folded merge', { skip: 'missing' in found && found.missing }, () => 
   });
   after(() => server.stop());
 
-  /** Claims objects that each hold two records of the streams 1 and 2. `between` runs after the first. */
-  async function claim(t: TestContext, objects: number, between?: (coordinator: Coordinator) => Promise<unknown>) {
+  /** Leases objects that each hold two records of the streams 1 and 2. `between` runs after the first. */
+  async function lease(t: TestContext, objects: number, between?: (coordinator: Coordinator) => Promise<unknown>) {
     const coordinator = await openOn(server, { schema: newSchema() });
     atEnd(t, () => coordinator.close());
     const runs = [
@@ -52,7 +52,7 @@ describe('a folded merge', { skip: 'missing' in found && found.missing }, () => 
 
   test('handles one run for each stream, however many it replaces', async (t) => {
     for (const objects of [4, 40]) {
-      const { commit, ends } = await claim(t, objects);
+      const { commit, ends } = await lease(t, objects);
       const added = t.mock.method(Excerpt.prototype, 'addRuns');
       await commit();
       assert.equal(added.mock.calls.flatMap((call) => call.arguments[0]).length, 2);
@@ -74,14 +74,14 @@ describe('a folded merge', { skip: 'missing' in found && found.missing }, () => 
   };
   for (const [what, change] of Object.entries(WRONG)) {
     test(`is refused if an output ${what}`, async (t) => {
-      const { commit, ends } = await claim(t, 4);
+      const { commit, ends } = await lease(t, 4);
       await assert.rejects(commit(change), { code: 'ERR_MILLRACE_CONFLICT' });
       assert.deepEqual(await ends(1), [2, 4, 6, 8]);
     });
   }
 
   test('is refused if a run without records lies between its parents', async (t) => {
-    const { commit } = await claim(t, 3, (each) => commitRuns(each, [sampleRun(1, 0, 0)], { relative: true }));
+    const { commit } = await lease(t, 3, (each) => commitRuns(each, [sampleRun(1, 0, 0)], { relative: true }));
     await assert.rejects(commit(), { code: 'ERR_MILLRACE_CONFLICT' });
   });
 
@@ -96,7 +96,7 @@ describe('a folded merge', { skip: 'missing' in found && found.missing }, () => 
   };
   for (const [what, [change, end]] of Object.entries(CHANGES)) {
     test(`notices ${what} between its sums and its locks`, async (t) => {
-      const { coordinator, commit, ends } = await claim(t, 4);
+      const { coordinator, commit, ends } = await lease(t, 4);
       const pin = t.mock.method(Loader.prototype, 'pinStreams', async function (this: Loader, ids: readonly number[]) {
         pin.mock.restore();
         await change(coordinator);

@@ -191,7 +191,7 @@ test('a truncation takes the markers of the offsets that it frees', async (t) =>
   await outliveTombstones(host, store);
   await table.storeOffset('away', 0);
   assert.deepEqual(await steps(table, 'away'), [1, 7]);
-  // A job that was claimed before the truncation.
+  // A job that was leased before the truncation.
   await markExpiry(table.readParts().context.coordinator, table.streamId, 5, new Set(['gone']));
   assert.deepEqual(await steps(table, 'away'), [1, 7]);
   await table.truncate({ after: 1 });

@@ -96,7 +96,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
     caughtBy: test('consume/source-changes', 'copies that a crash has left'),
   },
   {
-    name: 'a standby claims the replica to repair a consumer',
+    name: 'a standby takes a term in the replica to repair a consumer',
     file: 'src/deletion/deletion.ts',
     source: 'replica?.isStandby !== true',
     replacement: 'true',

@@ -87,7 +87,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
     caughtBy: test(CONTRACT, 'between the watermark and a run is a conflict that names both, and changes nothing'),
   },
   {
-    name: 'claim of a publisher not compared',
+    name: 'pending id of a publisher not compared',
     file: `${COMMANDS}/last-ids.ts`,
     source: `return lastPublished?.publishingId === previousId;`,
     replacement: `return lastPublished === undefined || previousId !== undefined;`,

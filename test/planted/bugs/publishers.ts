@@ -20,8 +20,8 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   {
     name: 'later object passes the ids of a conflict',
     file: 'src/store/writer/slot-generation-commit.ts',
-    source: `{ ...claim, ...REFUTED }`,
-    replacement: `claim`,
+    source: `{ ...pendingId, ...REFUTED }`,
+    replacement: `pendingId`,
     breaks: HELD_BACK,
     caughtBy: test('publishers/originals', 'later objects do not pass the ids of a conflict'),
   },

@@ -35,7 +35,7 @@ suite('publishers of producers', () => {
       'new 4',
       'duplicate undefined',
     ]);
-    // Its claim of id 3 is not the last word any more.
+    // Its pending id 3 is not the last word any more.
     assert.equal(await stream.publisher('p').lastPublishingId(), 5);
     await assert.rejects(publish(stream, 6), coded('ERR_MILLRACE_STREAM_HELD'));
     await producer.do({ type: 'release', name: 'a' });

@@ -1,0 +1,26 @@
+/** The publishers' pending ids in a slot generation whose offsets the coordinator assigns. */
+import { mapped, type Sliced } from '../base/slices.ts';
+import type { CommitRun, PendingLastId } from '../coordinator/coordinator.ts';
+import type { FlushedRun } from './flush-job.ts';
+
+/** By stream id, in the order of the stream's runs; offsets are those of the slot generation's frames. */
+export type LocalPendingIds = ReadonlyMap<number, readonly PendingLastId[]>;
+
+/** Gives each run the pending ids of its records. Their offsets then count from the start of the run, like its own. */
+export function withPendingIds(runs: readonly FlushedRun[], pendingIds: LocalPendingIds): Sliced<CommitRun[]> {
+  let taken = 0;
+  return mapped(runs, pendingIds.size === 0 ? 0.1 : 2, (run, index) => {
+    const ofStream = pendingIds.get(run.streamId);
+    if (ofStream === undefined) return run;
+    if (runs[index - 1]?.streamId !== run.streamId) taken = 0;
+    const publishers: PendingLastId[] = [];
+    for (let pendingId = ofStream[taken]; pendingId !== undefined; pendingId = ofStream[taken]) {
+      const offset = pendingId.offset - run.localOffset;
+      if (offset >= run.nextOffset) break;
+      const { reference, previousId, firstId, publishingId } = pendingId;
+      publishers.push({ reference, previousId, firstId, publishingId, offset });
+      taken += 1;
+    }
+    return publishers.length === 0 ? run : { ...run, publishers };
+  });
+}
