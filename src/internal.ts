@@ -17,7 +17,7 @@ export type { ReadStart, StartWatch } from './stream/read-target.ts';
 export { type FilterOptions, hasFilter } from './read/read-filter.ts';
 
 // Appending in bulk: records without an object for each, and the outcomes of appends under way.
-export { PackedValues } from './record/packed-values.ts';
+export { ValueRanges } from './record/value-ranges.ts';
 export { RecordRanges } from './record/record-ranges.ts';
 export { StagedRecords, stagingTogether } from './append/staged-records.ts';
 export { PendingAppends } from './append/pending-appends.ts';

@@ -24,7 +24,7 @@ import {
   writeTextRecord,
 } from '../record/frame-writer.ts';
 import { headerCount, KEY_FIELD_MASK, type KeyField, keyRoom, prefixBytes } from '../record/header-format.ts';
-import type { PackedValues } from '../record/packed-values.ts';
+import type { ValueRanges } from '../record/value-ranges.ts';
 import { exactValueRoom, isPlainBytes, type RecordInput, type RecordValue } from '../record/record-input.ts';
 import type { TextKey } from '../record/text-key.ts';
 import { textRoom, TextRun } from '../record/text-run.ts';
@@ -238,7 +238,7 @@ export class FrameAppender {
    * Writes values from `index` on as the stream's next records, as many as go into one frame. Returns how many; 0, with
    * nothing changed, when the ring is full.
    */
-  appendPacked(stream: WritableStreamState, values: PackedValues, index: number, timestamp: number): number {
+  appendRanges(stream: WritableStreamState, values: ValueRanges, index: number, timestamp: number): number {
     const { ranges, memory } = values;
     const length = (ranges[2 * index + 1] as number) - (ranges[2 * index] as number);
     const needed = recordBytes(0, length) + FRAME_PADDING;
@@ -246,17 +246,17 @@ export class FrameAppender {
     const at = this.#end;
     const room = Math.min(this.#fullAt - at, this.#producer.room);
     // A record may be larger than a frame should be.
-    const packed =
+    const encoded =
       needed > room
         ? undefined
-        : memory?.pack(values, index, timestamp - this.#timestamp, { at, room: room - FRAME_PADDING });
-    if (packed === undefined) {
+        : memory?.encode(values, index, timestamp - this.#timestamp, { at, room: room - FRAME_PADDING });
+    if (encoded === undefined) {
       this.#write(stream, null, values.value(index), timestamp);
       return 1;
     }
-    this.#memory.bytes.set(packed.bytes, at);
-    this.#wrote(stream, at + packed.bytes.length, packed.count, packed.userBytes);
-    return packed.count;
+    this.#memory.bytes.set(encoded.bytes, at);
+    this.#wrote(stream, at + encoded.bytes.length, encoded.count, encoded.userBytes);
+    return encoded.count;
   }
 
   /**

@@ -5,7 +5,7 @@ import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import { keyRoom } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
-import type { PackedValues } from '../record/packed-values.ts';
+import type { ValueRanges } from '../record/value-ranges.ts';
 import {
   checkRecord,
   checkTimestamp,
@@ -95,7 +95,7 @@ export function measureGroup(
 }
 
 /** The `bytes` of `measureGroup`, for values that lie together. */
-export function measurePacked({ bytes, ranges }: PackedValues, context: GroupContext): number {
+export function measureRanges({ bytes, ranges }: ValueRanges, context: GroupContext): number {
   let sum = 0;
   for (let at = 0; at < ranges.length; at += 2) {
     const [start, end] = [ranges[at] as number, ranges[at + 1] as number];

@@ -8,7 +8,7 @@ import { type LineMemory, lineMemory } from '../codec/line-memory.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { KIB } from '../limits/limits.ts';
 import { recordBytes } from '../record/frame-format.ts';
-import { PackedValues } from '../record/packed-values.ts';
+import { ValueRanges } from '../record/value-ranges.ts';
 import { checkAttached, isBytes, recordTooLarge } from '../record/record-input.ts';
 import { snapshotValue } from '../record/record-snapshot.ts';
 import type { FrameAppender, WritableStreamState } from './frame-appender.ts';
@@ -33,7 +33,7 @@ export class LineGroup implements RecordGroup {
     for (const lines of pieces(this.#rest)) this.#count(lines, maxRecordBytes);
   }
 
-  #count({ ranges, length }: PackedValues, maxRecordBytes: number): void {
+  #count({ ranges, length }: ValueRanges, maxRecordBytes: number): void {
     let [userBytes, framedBytes] = [0, 0];
     for (let at = 0; at < ranges.length; at += 2) {
       const bytes = (ranges[at + 1] as number) - (ranges[at] as number);
@@ -79,7 +79,7 @@ export class LineGroup implements RecordGroup {
 }
 
 /** The lines of a caller's chunk. Each piece is valid until the next. */
-export function piecesOf(chunk: Uint8Array | string): Iterable<PackedValues> {
+export function piecesOf(chunk: Uint8Array | string): Iterable<ValueRanges> {
   return pieces(bytesOf(chunk));
 }
 
@@ -92,7 +92,7 @@ export function lineCount(chunk: unknown): number {
   }
 }
 
-function* pieces(bytes: Buffer): Generator<PackedValues, void> {
+function* pieces(bytes: Buffer): Generator<ValueRanges, void> {
   for (let rest = bytes; rest.length > 0;) {
     const lines = firstLines(rest);
     rest = behind(rest, lines, lines.length);
@@ -111,7 +111,7 @@ function bytesOf(chunk: unknown): Buffer {
 }
 
 /** Returns at least one line. They are valid until the next call. */
-function firstLines(bytes: Buffer): PackedValues {
+function firstLines(bytes: Buffer): ValueRanges {
   memory ??= lineMemory(1, PIECE_BYTES);
   const area = memory.inputs[0] as Buffer;
   let length = bytes.copy(area);
@@ -119,12 +119,12 @@ function firstLines(bytes: Buffer): PackedValues {
   if (length < area.length && area[length - 1] !== NEWLINE) area[length++] = NEWLINE;
   const piece = area.subarray(0, length);
   const ranges = memory.split(piece, false);
-  if (ranges.length > 0) return new PackedValues(piece, ranges, memory);
+  if (ranges.length > 0) return new ValueRanges(piece, ranges, memory);
   const end = lineEnd(bytes, piece.length);
-  return new PackedValues(bytes.subarray(0, end), Uint32Array.of(0, end));
+  return new ValueRanges(bytes.subarray(0, end), Uint32Array.of(0, end));
 }
 
-function behind(bytes: Buffer, { ranges }: PackedValues, count: number): Buffer {
+function behind(bytes: Buffer, { ranges }: ValueRanges, count: number): Buffer {
   return bytes.subarray((ranges[2 * count - 1] as number) + 1);
 }
 

@@ -1,7 +1,7 @@
 /** The records of one `appendMany`, in the forms that they come in: they enter the log together, in one turn. */
 import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
 import { keyField } from '../record/header-input.ts';
-import { PackedValues } from '../record/packed-values.ts';
+import { ValueRanges } from '../record/value-ranges.ts';
 import {
   exactValueRoom,
   isBareValue,
@@ -18,7 +18,7 @@ import {
   type GroupContext,
   type GroupSize,
   measureGroup,
-  measurePacked,
+  measureRanges,
   measureStaged,
   stagedBatchBytes,
 } from './group-size.ts';
@@ -178,10 +178,10 @@ class StagedGroup implements RecordGroup {
 }
 
 /** Values that lie together: frame by frame. */
-class PackedGroup implements RecordGroup {
-  readonly #values: PackedValues;
+class RangesGroup implements RecordGroup {
+  readonly #values: ValueRanges;
 
-  constructor(values: PackedValues) {
+  constructor(values: ValueRanges) {
     this.#values = values;
   }
 
@@ -190,14 +190,14 @@ class PackedGroup implements RecordGroup {
   }
 
   measure(context: GroupContext, blockBytes: number): GroupRoom {
-    const bytes = measurePacked(this.#values, context);
+    const bytes = measureRanges(this.#values, context);
     return { bytes, isAtomic: bytes <= Math.min(BLOCK_BYTES_TARGET, blockBytes) };
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number): number {
     const values = this.#values;
     while (index < values.length) {
-      const count = appender.appendPacked(stream, values, index, now);
+      const count = appender.appendRanges(stream, values, index, now);
       if (count === 0) return index;
       index += count;
     }
@@ -205,15 +205,15 @@ class PackedGroup implements RecordGroup {
   }
 
   held(): PlaceableGroup {
-    return new PackedGroup(this.#values.kept());
+    return new RangesGroup(this.#values.kept());
   }
 }
 
-export type Packed = PackedValues | StagedRecords;
-export type GroupInput = readonly RecordInput[] | Packed | RecordGroup;
+export type RecordsInBuffer = ValueRanges | StagedRecords;
+export type GroupInput = readonly RecordInput[] | RecordsInBuffer | RecordGroup;
 
 export function groupOf(records: GroupInput, published: PublishedBatch | undefined): RecordGroup {
-  if (records instanceof PackedValues) return new PackedGroup(records);
+  if (records instanceof ValueRanges) return new RangesGroup(records);
   if (records instanceof StagedRecords) return new StagedGroup(records, published);
   return 'measure' in records ? records : new ListGroup(records, published, valueRoom);
 }

@@ -6,7 +6,7 @@ import { RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import type { FrameMemory } from '../record/frame-writer.ts';
 import { headerCount, type KeyField, prefixBytes } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
-import type { PackedValues } from '../record/packed-values.ts';
+import type { ValueRanges } from '../record/value-ranges.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import { RecordIndex, takeRows } from '../record/record-index.ts';
 import {
@@ -89,7 +89,7 @@ export class StagedRecords implements StagedTotals {
     this.#addTotals(totals, times, ids);
   }
 
-  addAll(records: StagedRecords | PackedValues): void {
+  addAll(records: StagedRecords | ValueRanges): void {
     if (records instanceof StagedRecords) {
       this.arena.copy(records.cursor(), records.bytes);
       this.#addTotals(records, records.times, records.publishingIds);

@@ -34,7 +34,7 @@ const CACHE_BYTES: number = 32 * MIB;
 type Step = Map<StreamRow, readonly FoundRun[]>;
 
 /** Their snapshots, one after the other. They are kept off the heap, which the streams alone may nearly fill. */
-interface PackedStep {
+interface SerializedStep {
   readonly streamIds: Float64Array;
   readonly lengths: Uint32Array;
   readonly bytes: Uint8Array;
@@ -49,9 +49,9 @@ export async function makeShared(
 ): Promise<ImportedTracking> {
   dropUnfinishedFeeds(state);
   const segments = new SegmentAccess(new CachingObjectStore(objects, { maxBytes: CACHE_BYTES }), storeId, 0);
-  const packed: PackedStep[] = [];
-  for (const step of stepsOf(state)) packed.push(await takeTracking(state, step, segments, signal));
-  return { [Symbol.iterator]: () => unpack(packed) };
+  const serialized: SerializedStep[] = [];
+  for (const step of stepsOf(state)) serialized.push(await takeTracking(state, step, segments, signal));
+  return { [Symbol.iterator]: () => deserialize(serialized) };
 }
 
 /** Only a store with a WAL deletes them as it opens. */
@@ -84,7 +84,7 @@ async function takeTracking(
   step: Step,
   segments: SegmentAccess,
   signal: AbortSignal | undefined,
-): Promise<PackedStep> {
+): Promise<SerializedStep> {
   const slicer = new Slicer();
   const entries = new Map<FoundRun, readonly TrackingEntry[]>();
   await sideBySide([...step.values()].flat().sort(byPlace), async (run) => {
@@ -136,7 +136,7 @@ function forgetTracking(state: State, stream: StreamRow): void {
   releaseHeld(state, stream);
 }
 
-function* unpack(steps: readonly PackedStep[]): Generator<[number, TrackingEntry[]]> {
+function* deserialize(steps: readonly SerializedStep[]): Generator<[number, TrackingEntry[]]> {
   for (const { streamIds, lengths, bytes } of steps) {
     let at = 0;
     for (const [index, length] of lengths.entries()) {

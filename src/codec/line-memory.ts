@@ -21,14 +21,14 @@ export interface SplitLines {
 }
 
 /** Where records are to lie in the end. */
-export interface PackPlace {
+export interface EncodePlace {
   readonly at: number;
   /** Bytes that they may take there. */
   readonly room: number;
 }
 
-/** What `LineMemory.pack` has written. */
-export interface Packed {
+/** What `LineMemory.encode` has written. */
+export interface EncodedLines {
   readonly count: number;
   /** Bytes of the values. */
   readonly userBytes: number;
@@ -99,7 +99,12 @@ export class LineMemory {
    * Makes lines of the last `split` records without keys: as many, from line `index` on, as the place has room for.
    * `undefined` where there is no kernel.
    */
-  pack({ bytes, ranges }: SplitLines, index: number, timestampDelta: number, place: PackPlace): Packed | undefined {
+  encode(
+    { bytes, ranges }: SplitLines,
+    index: number,
+    timestampDelta: number,
+    place: EncodePlace,
+  ): EncodedLines | undefined {
     const kernel = this.#kernel;
     if (kernel === undefined) return undefined;
     assert(this.holds(ranges) && this.holds(bytes), 'ranges and bytes are those of the last split');

@@ -2,11 +2,11 @@
 import type { ErrorData } from '../errors/millrace-error.ts';
 import type { RequestTally } from '../object/request-tally.ts';
 import type { FlushedSegment, FlushJob } from './flush-job.ts';
-import type { PackedSegment } from './segment-message.ts';
+import type { SerializedSegment } from './segment-message.ts';
 
 export interface JobRunner {
   /** `brief`: the store is being opened or closed, and a thread that starts now may have no other job. */
-  flush(job: FlushJob, brief: boolean): Promise<FlushedSegment | PackedSegment>;
+  flush(job: FlushJob, brief: boolean): Promise<FlushedSegment | SerializedSegment>;
   close(): Promise<void>;
 }
 

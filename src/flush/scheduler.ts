@@ -11,7 +11,7 @@ import { Signal } from '../base/signal.ts';
 import { inSlices } from '../base/slices.ts';
 import type { CommitAnswer, Coordinator } from '../coordinator/coordinator.ts';
 import { isLoadFailure } from '../errors/load-failure.ts';
-import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
+import { isMillraceError, type MillraceError, deserializeError, serializeError } from '../errors/millrace-error.ts';
 import { lostUploadAsOutage } from '../object/object-errors.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { type RingGeometry, slotIndexOf } from '../ring/geometry.ts';
@@ -26,7 +26,7 @@ import type { JobRunner } from './job-runner.ts';
 import { commitLocalBatches, splitsOf, type LocalBatch } from './local-batches.ts';
 import { type LocalPendingIds, withPendingIds } from './local-pending-ids.ts';
 import { ReservedKeys } from './reserved-keys.ts';
-import { type PackedSegment, unpackSegment } from './segment-message.ts';
+import { type SerializedSegment, deserializeSegment } from './segment-message.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
@@ -97,7 +97,7 @@ export interface FlushOptions {
 
 /** A segment that is not committed yet, and when its job began, on the monotonic clock. */
 interface WrittenSegment {
-  readonly segment: FlushedSegment | PackedSegment;
+  readonly segment: FlushedSegment | SerializedSegment;
   readonly startedAt: number;
   /** Of an inline object. */
   readonly content?: Uint8Array;
@@ -314,7 +314,7 @@ export class FlushScheduler {
     let refusals = 0;
     for (let written = first; ; written = await this.#write(lane, slots, snapshots)) {
       try {
-        const segment = await inSlices(unpackSegment(written.segment, this.#spareRuns()));
+        const segment = await inSlices(deserializeSegment(written.segment, this.#spareRuns()));
         const answer = await this.#commit(lane, slot, segment, written);
         this.#options.inline?.answered(segment.objectKey);
         if (local === undefined || (await this.#persist(() => local.settle(segment.runs, answer)))) {
@@ -428,7 +428,9 @@ export class FlushScheduler {
 
   #fail(error: unknown): void {
     if (this.#failure !== undefined) return;
-    this.#failure = isMillraceError(error) ? error : unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
+    this.#failure = isMillraceError(error)
+      ? error
+      : deserializeError(serializeError(error, 'ERR_MILLRACE_WORKER_DIED'));
     this.#options.failed(this.#failure);
   }
 }

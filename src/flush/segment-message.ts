@@ -1,9 +1,9 @@
 /** A flushed segment as it crosses threads: its runs as one array of numbers. */
 import type { Sliced } from '../base/slices.ts';
-import { type Mutable, numberAt, packRun, RUN_COLUMNS, unpackRun } from '../record/run-columns.ts';
+import { type Mutable, numberAt, serializeRun, RUN_COLUMNS, deserializeRun } from '../record/run-columns.ts';
 import type { FlushedRun, FlushedSegment } from './flush-job.ts';
 
-export interface PackedSegment extends Omit<FlushedSegment, 'runs'> {
+export interface SerializedSegment extends Omit<FlushedSegment, 'runs'> {
   readonly runs: Float64Array;
 }
 
@@ -11,11 +11,11 @@ export interface PackedSegment extends Omit<FlushedSegment, 'runs'> {
 const COLUMNS: number = RUN_COLUMNS + 1;
 const STEP_RUNS = 256;
 
-export function packSegment(segment: FlushedSegment): PackedSegment {
+export function serializeSegment(segment: FlushedSegment): SerializedSegment {
   const runs = new Float64Array(segment.runs.length * COLUMNS);
   let at = 0;
   for (const run of segment.runs) {
-    packRun(runs, at, run, run.trackingSnapshot);
+    serializeRun(runs, at, run, run.trackingSnapshot);
     runs[at + RUN_COLUMNS] = run.localOffset;
     at += COLUMNS;
   }
@@ -23,26 +23,26 @@ export function packSegment(segment: FlushedSegment): PackedSegment {
 }
 
 /**
- * A segment stays packed until it is committed: the runs of all that wait would not fit on the heap. Its runs go to
+ * A segment stays serialized until it is committed: the runs of all that wait would not fit on the heap. Its runs go to
  * `runs`, and overwrite the objects there.
  */
-export function* unpackSegment(
-  segment: FlushedSegment | PackedSegment,
+export function* deserializeSegment(
+  segment: FlushedSegment | SerializedSegment,
   runs: FlushedRun[] = [],
 ): Sliced<FlushedSegment> {
   const numbers = segment.runs;
   if (!ArrayBuffer.isView(numbers)) return { ...segment, runs: numbers };
   const count = numbers.length / COLUMNS;
   for (let from = 0; from < count; from += STEP_RUNS)
-    yield unpackRuns(numbers, runs, from, Math.min(count, from + STEP_RUNS));
+    yield deserializeRuns(numbers, runs, from, Math.min(count, from + STEP_RUNS));
   runs.length = count;
   return { ...segment, runs };
 }
 
 /** Returns how many. */
-function unpackRuns(numbers: Float64Array, runs: FlushedRun[], from: number, to: number): number {
+function deserializeRuns(numbers: Float64Array, runs: FlushedRun[], from: number, to: number): number {
   for (let index = from; index < to; index += 1) {
-    const run = unpackRun(numbers, index * COLUMNS, runs[index]) as Mutable<FlushedRun>;
+    const run = deserializeRun(numbers, index * COLUMNS, runs[index]) as Mutable<FlushedRun>;
     run.localOffset = numberAt(numbers, index * COLUMNS + RUN_COLUMNS);
     runs[index] = run;
   }

@@ -218,7 +218,7 @@ export class Publisher {
     let published: Promise<PublishedRange>;
     try {
       this.#stageLines(firstId, chunk, options, records);
-      published = this.appendPacked(firstId, records);
+      published = this.appendStagedFrom(firstId, records);
     } finally {
       records.release();
     }
@@ -240,14 +240,14 @@ export class Publisher {
   }
 
   /** @internal As `appendEach`, with ids that count up from `firstId`. The records may be released at once. */
-  async appendPacked(firstId: number, records: StagedRecords, signal?: AbortSignal): Promise<PublishedRange> {
+  async appendStagedFrom(firstId: number, records: StagedRecords, signal?: AbortSignal): Promise<PublishedRange> {
     checkPublishingId(firstId);
     checkPublishingId(firstId + Math.max(0, records.length - 1));
     const ids = idsFrom(firstId, records.length);
     return this.#submit({ ids, bounded: false, signal, answer: answerRange }, () => records);
   }
 
-  /** @internal As `appendPacked`, with valid ids that rise, and an answer for each record. */
+  /** @internal As `appendStagedFrom`, with valid ids that rise, and an answer for each record. */
   async appendStaged(ids: readonly number[], records: StagedRecords, signal?: AbortSignal): Promise<Published[]> {
     return this.#submit({ ids, bounded: false, signal, answer: answerEach }, () => records);
   }

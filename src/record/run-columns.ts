@@ -15,7 +15,7 @@ export interface TrackedRun extends SegmentRun {
 export type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 /** Writes a run from `at` on. */
-export function packRun(numbers: Float64Array, at: number, run: SegmentRun, trackingSnapshot: boolean): void {
+export function serializeRun(numbers: Float64Array, at: number, run: SegmentRun, trackingSnapshot: boolean): void {
   numbers[at] = run.streamId;
   numbers[at + 1] = run.firstOffset;
   numbers[at + 2] = run.nextOffset;
@@ -32,7 +32,7 @@ export function packRun(numbers: Float64Array, at: number, run: SegmentRun, trac
 }
 
 /** The run from `at` on, in `run`. Callers add what they need to it: spreading it takes forty times as long. */
-export function unpackRun(numbers: Float64Array, at: number, run: Mutable<TrackedRun> = blankRun()): TrackedRun {
+export function deserializeRun(numbers: Float64Array, at: number, run: Mutable<TrackedRun> = blankRun()): TrackedRun {
   run.streamId = numberAt(numbers, at);
   run.firstOffset = numberAt(numbers, at + 1);
   run.nextOffset = numberAt(numbers, at + 2);

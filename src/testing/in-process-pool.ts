@@ -5,7 +5,7 @@ import type { Random } from '../base/random.ts';
 import type { Timers } from '../base/timers.ts';
 import { type RewriteEnvironment, runRewriteJob } from '../compaction/rewrite/rewrite.ts';
 import type { RewriteJob, RewriteResult } from '../compaction/rewrite/rewrite-job.ts';
-import { packError, unpackError } from '../errors/millrace-error.ts';
+import { serializeError, deserializeError } from '../errors/millrace-error.ts';
 import { type FlushedSegment, type FlushJob, runFlushJob } from '../flush/flush-job.ts';
 import { DirectoryObjectStore } from '../object/directory-object-store.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../object/object-store.ts';
@@ -58,7 +58,7 @@ export class InProcessPool implements JobPool {
       return await running;
     } catch (error) {
       // As from another thread, which takes an error's class away.
-      throw unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
+      throw deserializeError(serializeError(error, 'ERR_MILLRACE_WORKER_DIED'));
     } finally {
       this.#running.delete(running);
     }

@@ -2,7 +2,7 @@
 import type { Clock } from '../base/clock.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { Signal } from '../base/signal.ts';
-import { MillraceError, unpackError } from '../errors/millrace-error.ts';
+import { MillraceError, deserializeError } from '../errors/millrace-error.ts';
 import { allocateDoorbell } from '../ring/doorbell.ts';
 import type { WalObserver, WalRunner } from '../store/threads/wal-runner.ts';
 import type { WaitDurable } from '../append/durability.ts';
@@ -104,9 +104,9 @@ export class InProcessWal implements WalRunner {
 
   #receive(reply: WalReply, observer: WalObserver): void {
     if (reply.type === 'ready') observer.ready(reply.mode);
-    if (reply.type === 'erased') this.#onErased?.(reply.error && unpackError(reply.error));
+    if (reply.type === 'erased') this.#onErased?.(reply.error && deserializeError(reply.error));
     if (reply.type !== 'failed') return;
-    this.#failure = unpackError(reply.error);
+    this.#failure = deserializeError(reply.error);
     this.#onErased?.(this.#failure);
     observer.failed(this.#failure);
   }

@@ -10,7 +10,7 @@ import { type TextMemory, textMemory } from '../codec/text-memory.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { type EncodedKey, KEY_PREFIX_BYTES } from '../record/header-format.ts';
 import { keyField } from '../record/header-input.ts';
-import type { PackedValues } from '../record/packed-values.ts';
+import type { ValueRanges } from '../record/value-ranges.ts';
 import { POWERS } from './event-time.ts';
 import type { LineHeaders } from './json-content.ts';
 import { type LastId, parsesLines, type ReaderOptions } from './line-reader.ts';
@@ -21,7 +21,7 @@ const DATE_ORDER = { none: 0, dmy: 1, mdy: 2, ymd: 3 } as const;
 const NO_UNIT = 100;
 const NOTHING: Buffer = Buffer.alloc(0);
 
-/** Lines from where the kernel was asked to start. They count as in the `PackedValues`. */
+/** Lines from where the kernel was asked to start. They count as in the `ValueRanges`. */
 export interface Stretch {
   /** The lines before this one are staged, or blank. */
   readonly sureEnd: number;
@@ -68,7 +68,7 @@ export class KernelReader {
   }
 
   /** Stages lines from `index` on, or leaves at least one to the reader. `isOpen`: a quoted cell goes on there. */
-  stage(lines: PackedValues, index: number, records: StagedRecords, table?: TableShape, isOpen = false): Stretch {
+  stage(lines: ValueRanges, index: number, records: StagedRecords, table?: TableShape, isOpen = false): Stretch {
     const { format, timestampField, firstPublishingId, maxAge = Infinity } = this.#options;
     const hasIds = format === 'records' && firstPublishingId !== undefined;
     // The reader compares the first id with that of the request.
@@ -99,7 +99,7 @@ export class KernelReader {
   }
 
   /** `undefined` if the line is longer than the input. */
-  #load(lines: PackedValues, from: number, table: TableShape | undefined): Loaded | undefined {
+  #load(lines: ValueRanges, from: number, table: TableShape | undefined): Loaded | undefined {
     const memory = this.#memory;
     const known = this.#loaded;
     if (known?.inputVersion === memory.inputVersion && lines.inputVersion === known.inputVersion && from < known.to)

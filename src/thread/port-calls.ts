@@ -3,7 +3,7 @@
  * only while an answer is waited for, or while somebody asks for it.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { type ErrorData, MillraceError, packError, unpackError } from '../errors/millrace-error.ts';
+import { type ErrorData, MillraceError, serializeError, deserializeError } from '../errors/millrace-error.ts';
 
 type Message =
   | { readonly call: number; readonly request: unknown }
@@ -81,7 +81,7 @@ export class PortCalls<Out, In> {
     const waiting = this.#waiting.get(message.answer);
     this.#waiting.delete(message.answer);
     this.#keepAlive();
-    if ('error' in message) waiting?.reject(unpackError(message.error));
+    if ('error' in message) waiting?.reject(deserializeError(message.error));
     else waiting?.resolve(message.value);
   }
 
@@ -90,7 +90,8 @@ export class PortCalls<Out, In> {
       const value = await this.#handler.handle(request);
       if (answer !== TOLD && !this.#ended) this.#send({ answer, value });
     } catch (error) {
-      if (answer !== TOLD && !this.#ended) this.#send({ answer, error: packError(error, 'ERR_MILLRACE_WORKER_DIED') });
+      if (answer !== TOLD && !this.#ended)
+        this.#send({ answer, error: serializeError(error, 'ERR_MILLRACE_WORKER_DIED') });
     }
   }
 

@@ -8,7 +8,7 @@ import { isShortage, shortageError } from '../base/descriptors.ts';
 import type { FileSystem } from '../base/file-system.ts';
 import { NodeFileSystem } from '../base/node-file-system.ts';
 import { loadChecksum } from '../codec/checksum.ts';
-import { packError } from '../errors/millrace-error.ts';
+import { serializeError } from '../errors/millrace-error.ts';
 import { Doorbell } from '../ring/doorbell.ts';
 import { makeChange } from './delegated-changes.ts';
 import type { LaneErasure } from './eraser.ts';
@@ -57,7 +57,7 @@ export class WalService {
         this.#send({ type: 'ready', mode: this.#writer.addLane(lane).mode });
       } catch (error) {
         if (!optional || !isShortage(error)) throw error;
-        this.#send({ type: 'refused', error: packError(error, 'ERR_MILLRACE_UNAVAILABLE') });
+        this.#send({ type: 'refused', error: serializeError(error, 'ERR_MILLRACE_UNAVAILABLE') });
       }
     });
   }
@@ -108,7 +108,7 @@ export class WalService {
     } catch (cause) {
       if (!isShortage(cause)) throw cause;
       const error = shortageError('the WAL cannot be erased', cause);
-      reply = { type: 'erased', error: packError(error, 'ERR_MILLRACE_UNAVAILABLE') };
+      reply = { type: 'erased', error: serializeError(error, 'ERR_MILLRACE_UNAVAILABLE') };
     }
     this.#erasure = undefined;
     this.#send(reply);
@@ -120,7 +120,7 @@ export class WalService {
       work();
     } catch (error) {
       this.#ended = true;
-      this.#send({ type: 'failed', error: packError(error, 'ERR_MILLRACE_WORKER_DIED') });
+      this.#send({ type: 'failed', error: serializeError(error, 'ERR_MILLRACE_WORKER_DIED') });
       this.#writer.fail();
     }
   }

@@ -10,9 +10,9 @@ import { coded, collect, flushesSettled, openStore, StoreFolder } from '../suppo
 type Given = Pick<StreamRecord, 'key' | 'value' | 'headers' | 'timestamp'>;
 
 /** Overwrites their memory as soon as `append` returns. */
-function withPacked<T>(records: Given[], append: (packed: StagedRecords) => T): T {
+function withStaged<T>(records: Given[], append: (staged: StagedRecords) => T): T {
   const bytes = Buffer.alloc(2_000_000).subarray(3);
-  const [packed, record] = [new StagedRecords(), new RecordRanges(bytes)];
+  const [staged, record] = [new StagedRecords(), new RecordRanges(bytes)];
   let end = 0;
   const put = (part: Buffer | null): [number, number] => {
     const at = end;
@@ -22,11 +22,11 @@ function withPacked<T>(records: Given[], append: (packed: StagedRecords) => T): 
   for (const { key, value, headers, timestamp } of records) {
     record.set(...put(key), ...put(value));
     for (const [name, content] of headers) record.addHeader(...put(Buffer.from(name)), ...put(content));
-    packed.addRanges(record, timestamp);
+    staged.addRanges(record, timestamp);
   }
-  const appended = append(packed);
-  packed.arena.tail.memory.bytes.fill(0xee);
-  packed.release();
+  const appended = append(staged);
+  staged.arena.tail.memory.bytes.fill(0xee);
+  staged.release();
   return appended;
 }
 
@@ -39,9 +39,9 @@ const RECORDS = Array.from({ length: 400 }, (_, index): Given => ({
   timestamp: 4e12 + index,
 }));
 const publish = (stream: Stream, from: number, to: number) =>
-  withPacked(RECORDS.slice(from, to), (packed) => stream.publisher('p').appendPacked(2 ** 40 + from, packed));
+  withStaged(RECORDS.slice(from, to), (staged) => stream.publisher('p').appendStagedFrom(2 ** 40 + from, staged));
 
-test('packed records are read as they were given', async (t) => {
+test('staged records are read as they were given', async (t) => {
   const store = await openStore(t);
   const bytes = fc.oneof(
     fc.constantFrom(null, Buffer.alloc(0)),
@@ -57,14 +57,14 @@ test('packed records are read as they were given', async (t) => {
   let streams = 0;
   const property = fc.property(fc.array(record, { maxLength: 60, size: 'max' }), async (records) => {
     const [stream, plain] = [await store.stream(`s${streams++}`), await store.stream(`s${streams++}`)];
-    await Promise.all([withPacked(records, (packed) => stream.appendOrThrow(packed)), plain.appendMany(records)]);
+    await Promise.all([withStaged(records, (staged) => stream.appendOrThrow(staged)), plain.appendMany(records)]);
     assert.deepEqual(await stored(stream), records.map(fieldsOf));
     assert.equal((await stream.info()).userBytes, (await plain.info()).userBytes);
   });
   await fc.assert(property, { numRuns: 20 });
 });
 
-test('packed records are published once, through a full ring, resends and a kill', async (t) => {
+test('staged records are published once, through a full ring, resends and a kill', async (t) => {
   const folder = new StoreFolder(t);
   const store = await folder.open({ compaction: false });
   const stream = await store.stream('s');
@@ -79,18 +79,18 @@ test('packed records are published once, through a full ring, resends and a kill
   assert.deepEqual(await stored(killed), RECORDS);
 });
 
-test('packed records wait for a truncation with a copy', async (t) => {
+test('staged records wait for a truncation with a copy', async (t) => {
   const stream = await (await openStore(t)).stream('s');
   await stream.append('cut');
   await Promise.all([
     stream.truncate({ after: -1 }),
-    withPacked(RECORDS.slice(0, 2), (packed) => stream.appendOrThrow(packed)),
+    withStaged(RECORDS.slice(0, 2), (staged) => stream.appendOrThrow(staged)),
     publish(stream, 2, 4),
   ]);
   assert.deepEqual(await stored(stream), RECORDS.slice(0, 4));
 });
 
-test('a shared store tells where packed records went between those of another writer', async (t) => {
+test('a shared store tells where staged records went between those of another writer', async (t) => {
   const stream = await (await openStore(t, await withRival(t, (rival) => rival.append('other')))).stream('s');
   const { firstOffset, splits, lastOffset } = await publish(stream, 0, 100);
   const read = await stored(stream);
@@ -100,9 +100,9 @@ test('a shared store tells where packed records went between those of another wr
   }
 });
 
-test('packed records have the limits of others, and a refusal adds nothing', async (t) => {
+test('staged records have the limits of others, and a refusal adds nothing', async (t) => {
   const [invalid, tooLarge] = [coded('ERR_MILLRACE_INVALID_ARGUMENT'), coded('ERR_MILLRACE_RECORD_TOO_LARGE')];
-  const [packed, record] = [new StagedRecords(), new RecordRanges(Buffer.alloc(70_000, 'a').fill(0xff, 69_999))];
+  const [staged, record] = [new StagedRecords(), new RecordRanges(Buffer.alloc(70_000, 'a').fill(0xff, 69_999))];
   for (const [at, bytes] of [
     [69_999, 2],
     [-1, 1],
@@ -112,21 +112,21 @@ test('packed records have the limits of others, and a refusal adds nothing', asy
     assert.throws(() => record.set(0, -1, at, bytes), invalid);
   }
   assert.throws(() => record.set(0, 65_537, 0, 1), tooLarge);
-  assert.throws(() => packed.addRanges(record, 0.5), invalid);
+  assert.throws(() => staged.addRanges(record, 0.5), invalid);
   record.set(0, 1, 0, 1);
   for (const bytes of [-1, 0, 1]) assert.throws(() => record.addHeader(69_999, bytes, 0, 1), invalid);
   assert.throws(() => record.addHeader(0, 256, 0, 1), tooLarge);
   assert.throws(() => record.addHeader(0, 1, 0, 65_536), tooLarge);
   for (let count = 0; count < 1_024; count += 1) record.addHeader(0, 1, 0, -1);
   assert.throws(() => record.addHeader(0, 1, 0, -1), tooLarge);
-  packed.addRanges(record, undefined);
+  staged.addRanges(record, undefined);
   const stream = await (await openStore(t, { maxRecordBytes: 2_000 })).stream('s');
   const before = Date.now();
-  await stream.appendOrThrow(packed);
+  await stream.appendOrThrow(staged);
   record.set(0, 1, 0, 2_000);
-  packed.addRanges(record, undefined);
-  assert.throws(() => stream.appendOrThrow(packed), tooLarge);
-  await assert.rejects(stream.publisher('p').appendPacked(Number.MAX_SAFE_INTEGER, packed), invalid);
+  staged.addRanges(record, undefined);
+  assert.throws(() => stream.appendOrThrow(staged), tooLarge);
+  await assert.rejects(stream.publisher('p').appendStagedFrom(Number.MAX_SAFE_INTEGER, staged), invalid);
   assert.deepEqual(
     (await stored(stream)).map(({ headers, timestamp }) => [headers.length, timestamp >= before]),
     [[1_024, true]],

@@ -55,7 +55,7 @@ class KilledLane {
     return this.#input.geometry.slots;
   }
 
-  get hasPackedBlocks(): boolean {
+  get hasCompressedBlocks(): boolean {
     return this.#blocks.some(({ position, stored }) => stored[0] < position);
   }
 
@@ -208,7 +208,7 @@ class KilledLane {
 
 export async function slotSubjects(): Promise<Subject[]> {
   const compressed = await KilledLane.open(3);
-  assert.ok(compressed.hasPackedBlocks, 'compressed blocks are in flight');
+  assert.ok(compressed.hasCompressedBlocks, 'compressed blocks are in flight');
   return [...subjectsOf(await KilledLane.open(1), 'killed'), ...subjectsOf(compressed, 'compressed')];
 }
 

@@ -39,12 +39,12 @@ export function viewOf(objects: readonly ObjectFacts[], now: number = START, str
 }
 
 export function partsOf(parts: readonly Partial<StreamPart>[]): StreamParts {
-  const packed = new StreamParts();
+  const all = new StreamParts();
   for (const { bytes = 1, deletionDeadline, ...part } of parts) {
     const run = { streamId: 1, firstOffset: 0, endOffset: 1, records: 1, firstTimestamp: START, byteLength: bytes };
-    packed.add({ ...run, lastTimestamp: START, ...part }, deletionDeadline);
+    all.add({ ...run, lastTimestamp: START, ...part }, deletionDeadline);
   }
-  return packed;
+  return all;
 }
 
 export const planJobs = (request: PlanRequest) => atOnce(findJobs(request));

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import type { LayoutOutput, LayoutParent, LayoutRun } from '../../src/compaction/rewrite/layout.ts';
-import { jobOutput, packLayout, unpackLayout } from '../../src/compaction/rewrite/layout-message.ts';
-import { packRun, RUN_COLUMNS } from '../../src/record/run-columns.ts';
+import { jobOutput, serializeLayout, deserializeLayout } from '../../src/compaction/rewrite/layout-message.ts';
+import { serializeRun, RUN_COLUMNS } from '../../src/record/run-columns.ts';
 
 const natural = fc.maxSafeNat();
 const plain = { noNullPrototype: true } as const;
@@ -47,9 +47,9 @@ suite('a job that crosses threads', () => {
   test('has its layout on the other side as it was planned', async () => {
     await fc.assert(
       fc.property(outputs, (planned) => {
-        const sent = structuredClone(packLayout({ outputs: planned }));
+        const sent = structuredClone(serializeLayout({ outputs: planned }));
         // Parents are made when they are asked for.
-        const found = unpackLayout(sent).outputs.map(({ generation, runs: of }) => {
+        const found = deserializeLayout(sent).outputs.map(({ generation, runs: of }) => {
           return { generation, runs: of.map((run) => ({ ...run, parents: run.parents })) };
         });
         assert.deepEqual(found, planned);
@@ -60,7 +60,7 @@ suite('a job that crosses threads', () => {
   test('comes back as runs alone, which get their parents from the layout', async () => {
     await fc.assert(
       fc.property(outputs, natural, (planned, records) => {
-        const packed = packLayout({ outputs: planned });
+        const serialized = serializeLayout({ outputs: planned });
         for (const [number, output] of planned.entries()) {
           const written = output.runs.map(({ streamId, firstOffset, nextOffset }, index) => {
             const totals = { records, userBytes: index, trackingBytes: 0, firstTimestamp: -5, lastTimestamp: 2 ** 40 };
@@ -69,10 +69,10 @@ suite('a job that crosses threads', () => {
           });
           const numbers = new Float64Array(written.length * RUN_COLUMNS);
           for (const [index, run] of written.entries()) {
-            packRun(numbers, index * RUN_COLUMNS, run, output.runs[index]?.snapshot ?? false);
+            serializeRun(numbers, index * RUN_COLUMNS, run, output.runs[index]?.snapshot ?? false);
           }
           const answer = structuredClone({ key: 'new', bytes: 4_096, checksum: '0'.repeat(16), runs: numbers });
-          const found = jobOutput(packed, number, answer);
+          const found = jobOutput(serialized, number, answer);
           const expected = written.map((run, index) => ({
             ...run,
             trackingSnapshot: output.runs[index]?.snapshot,

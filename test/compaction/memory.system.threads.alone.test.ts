@@ -15,7 +15,7 @@ import {
 } from '../../src/compaction/rewrite/job-memory.ts';
 import { KEY_INDEXES, keyIndexBytes } from '../../src/compaction/rewrite/key-index.ts';
 import type { Layout, LayoutRun } from '../../src/compaction/rewrite/layout.ts';
-import { packLayout, unpackLayout } from '../../src/compaction/rewrite/layout-message.ts';
+import { serializeLayout, deserializeLayout } from '../../src/compaction/rewrite/layout-message.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
@@ -417,8 +417,10 @@ suite('a job', () => {
     const keysOf = (run: LayoutRun): LayoutRun =>
       run.streamId === ids[0] ? { ...run, keys: 'latest', parents: run.parents } : run;
     world.threads = (job) => {
-      const { outputs } = unpackLayout(job.layout);
-      const layout = packLayout({ outputs: outputs.map((output) => ({ ...output, runs: output.runs.map(keysOf) })) });
+      const { outputs } = deserializeLayout(job.layout);
+      const layout = serializeLayout({
+        outputs: outputs.map((output) => ({ ...output, runs: output.runs.map(keysOf) })),
+      });
       return world.rewrite({ ...job, layout, memoryBytes: 50 * MIB });
     };
     await world.agent().compact({ force: true });

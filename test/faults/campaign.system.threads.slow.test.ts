@@ -34,7 +34,7 @@ describe('a store on a disk that loses power', () => {
     const { states, opened, torn, duringRecovery, continued } = counts;
     assert.ok(torn > 0 && duringRecovery > 0 && continued > 0);
     // Another seed may draw no workload that compresses.
-    if (SEED === 1) assert.ok(counts.tornPacked > 0 && counts.tornCompressed < torn, 'raw and compressed writes');
+    if (SEED === 1) assert.ok(counts.tornWithBlocks > 0 && counts.tornCompressed < torn, 'raw and compressed writes');
     assert.ok(opened > 0 && opened < states, `${opened} of ${states} states were opened`);
   });
 
@@ -84,7 +84,7 @@ describe('transfers between accounts', () => {
   /** What the workload of each seed has to reach. If a seed no longer does, look for one that does. */
   const cases: readonly [string, number, Mode, (keyof Counts)[]][] = [
     ['in raw writes larger than a block', 174, 'local', ['transfersLarge', 'torn', 'duringRecovery']],
-    ['in compressed writes and on a full ring', 86, 'local', ['tornPacked', 'transfersQueued']],
+    ['in compressed writes and on a full ring', 86, 'local', ['tornWithBlocks', 'transfersQueued']],
     ['in compressed writes larger than a block', 22, 'local', ['transfersLarge', 'tornCompressed']],
     ['without a WAL and on a full ring', 118, 'diskless', ['transfersQueued']],
     ['without a WAL when larger than a block', 70, 'diskless', ['transfersLarge']],

@@ -63,7 +63,7 @@ export interface Counts extends TransferCounts {
   torn: number;
   /** Of those, the write was compressed; and of those, it held several blocks. */
   tornCompressed: number;
-  tornPacked: number;
+  tornWithBlocks: number;
   /** Power losses during the sync of a segment with packed chunks. */
   packedSyncs: number;
   workloads: number;
@@ -85,7 +85,7 @@ export function newCounts(): Counts {
     continued: 0,
     torn: 0,
     tornCompressed: 0,
-    tornPacked: 0,
+    tornWithBlocks: 0,
     packedSyncs: 0,
     workloads: 0,
     failedCalls: 0,
@@ -256,7 +256,7 @@ async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<
     counts.states += 1;
     counts.torn += 1;
     if (torn.compressedBlocks > 0) counts.tornCompressed += 1;
-    if (torn.compressedBlocks > 1) counts.tornPacked += 1;
+    if (torn.compressedBlocks > 1) counts.tornWithBlocks += 1;
     const outcome = outcomes.get(search);
     if (outcome !== undefined && decisions.below(TEARS_REPEATED) > 0) continue;
     const loss = { ...left, isKill: false, remains: torn.on(left.remains) };

@@ -141,7 +141,7 @@ function report(done: readonly (Progress | undefined)[]): string {
   return [
     `${workloads} workloads, ${states} states after a power loss, ${rate} per CPU second:`,
     `  ${torn} are different tears of a WAL write, and ${states - torn} are other states (${draws} sampled)`,
-    `  ${counts.tornCompressed} tears are of a compressed write, ${counts.tornPacked} of one with several blocks`,
+    `  ${counts.tornCompressed} tears are of a compressed write, ${counts.tornWithBlocks} of one with several blocks`,
     `  ${counts.packedSyncs} losses were during the sync of a segment with packed chunks`,
     `  ${opened} stores opened, and ${parts} manifests and WALs recovered; every other state matches one of`,
     '    these in all the data that opening reads',

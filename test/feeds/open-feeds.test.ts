@@ -175,11 +175,11 @@ test('a group that only its entries overfill is stored like a larger one, and do
   const publisher = a.publisher('p');
   let bytes = SMALL_WAL.slotBytes / 2;
   while (!publisher.isAtomic(halves(bytes))) bytes -= 4;
-  await publisher.appendPacked(0, halves(bytes));
+  await publisher.appendStagedFrom(0, halves(bytes));
   for (const name of numbered(FEEDS_PER_STREAM_MAX, 'feed-')) await store.feed(name, ORDERS);
-  await publisher.appendPacked(2, halves(bytes - 400));
+  await publisher.appendStagedFrom(2, halves(bytes - 400));
   assert.equal(publisher.isAtomic(halves(bytes - 400)), true);
-  for (const id of [4, 6]) await publisher.appendPacked(id, halves(bytes));
+  for (const id of [4, 6]) await publisher.appendStagedFrom(id, halves(bytes));
   assert.equal(publisher.isAtomic(halves(bytes)), false);
   assert.equal((await contents(store, 'feed-0')).length, 8);
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { atOnce } from '../../src/base/slices.ts';
 import type { FlushedRun } from '../../src/flush/flush-job.ts';
-import { packSegment, unpackSegment } from '../../src/flush/segment-message.ts';
+import { serializeSegment, deserializeSegment } from '../../src/flush/segment-message.ts';
 import { StreamIndex } from '../../src/memtable/stream-index.ts';
 import { sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { openInThread } from '../support/single-thread.ts';
@@ -17,7 +17,7 @@ test('runs overwrite those of an earlier segment, of any length', () => {
       localOffset: length,
     }));
     const segment = { objectKey: 'key', bytes: 1, checksum: '', runs, truncations: [] };
-    assert.deepEqual(atOnce(unpackSegment(packSegment(segment), spare)), segment);
+    assert.deepEqual(atOnce(deserializeSegment(serializeSegment(segment), spare)), segment);
     return spare[0];
   });
   assert.equal(new Set(firsts).size, 1);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { atOnce } from '../../src/base/slices.ts';
 import * as fc from 'fast-check';
 import type { FlushedSegment } from '../../src/flush/flush-job.ts';
-import { packSegment, unpackSegment } from '../../src/flush/segment-message.ts';
+import { serializeSegment, deserializeSegment } from '../../src/flush/segment-message.ts';
 
 const natural = fc.maxSafeNat();
 const run = fc.record(
@@ -31,7 +31,7 @@ test('a flushed segment comes out of its message as it went in', async () => {
     fc.property(fc.array(run), (runs) => {
       const truncations = [{ streamId: 3, nextOffset: 7, epoch: 1 }];
       const segment: FlushedSegment = { objectKey: 'key', bytes: 4096, checksum: '0'.repeat(16), runs, truncations };
-      assert.deepEqual(atOnce(unpackSegment(structuredClone(packSegment(segment)))), segment);
+      assert.deepEqual(atOnce(deserializeSegment(structuredClone(serializeSegment(segment)))), segment);
     }),
   );
 });

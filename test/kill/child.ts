@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import { type ErrorData, unpackError } from '../../src/errors/millrace-error.ts';
+import { type ErrorData, deserializeError } from '../../src/errors/millrace-error.ts';
 import type { MillraceError, WalOptions } from '../../src/index.ts';
 import { systemEnvironment } from '../../src/store/config/environment.ts';
 import { openIn } from '../../src/store/open/open.ts';
@@ -50,7 +50,7 @@ function produce({ store, random, workload, signal }: Cast): Promise<void>[] {
     const worker = new Worker(new URL(file, import.meta.url), { workerData });
     let failure: MillraceError | undefined;
     worker.once('message', (data: ErrorData) => {
-      failure = unpackError(data);
+      failure = deserializeError(data);
     });
     worker.postMessage(handle, handle.transferList);
     const stop = (): void => worker.postMessage('stop');

@@ -3,7 +3,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { SeededRandom } from '../../src/base/random.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { attachProducer, isMillraceError, type ProducerHandle, type OpenStreamOptions } from '../../src/index.ts';
-import { packError } from '../../src/errors/millrace-error.ts';
+import { serializeError } from '../../src/errors/millrace-error.ts';
 import { pause } from './actors.ts';
 import { chooseAppends } from './owner.ts';
 import { report } from './reports.ts';
@@ -56,7 +56,7 @@ parentPort?.once('message', (handle: ProducerHandle) => {
     .catch((error: unknown) => {
       if (!isMillraceError(error)) throw error;
       // Thrown, it would lose its code on the way.
-      parentPort?.postMessage(packError(error, error.code));
+      parentPort?.postMessage(serializeError(error, error.code));
     })
     .finally(() => parentPort?.close());
 });

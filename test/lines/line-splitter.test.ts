@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
 import type { LineMemory } from '../../src/codec/line-memory.ts';
 import { LineSplitter } from '../../src/products/lines/line-splitter.ts';
-import { lineMemories } from '../support/packed-lines.ts';
+import { lineMemories } from '../support/value-ranges.ts';
 
 const AREA_BYTES = 100;
 

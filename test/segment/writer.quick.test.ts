@@ -90,10 +90,10 @@ describe('the segment writer', () => {
     });
     const plain = readStoredChunk(content, SEGMENT_HEADER_BYTES, PLACE);
     assert.equal(plain.header.codec, CODEC.none);
-    const packed = readStoredChunk(content, SEGMENT_HEADER_BYTES + plain.bytes.length, PLACE);
-    assert.equal(packed.header.codec, CODEC.lz4);
-    assert.ok(packed.header.storedBytes < 100);
-    assert.equal(chunkBody(packed).length, packed.header.rawBytes);
+    const compressed = readStoredChunk(content, SEGMENT_HEADER_BYTES + plain.bytes.length, PLACE);
+    assert.equal(compressed.header.codec, CODEC.lz4);
+    assert.ok(compressed.header.storedBytes < 100);
+    assert.equal(chunkBody(compressed).length, compressed.header.rawBytes);
   });
 
   it('writes chunks larger than its buffers, from memory that others compress into meanwhile', async () => {

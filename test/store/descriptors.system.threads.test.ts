@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { isShortage, shortageError, withDescriptor } from '../../src/base/descriptors.ts';
-import { packError, unpackError } from '../../src/errors/millrace-error.ts';
+import { serializeError, deserializeError } from '../../src/errors/millrace-error.ts';
 import { writeFailure } from '../../src/errors/write-failure.ts';
 import { openIn } from '../../src/store/open/open.ts';
 import { PatientWal } from '../../src/store/threads/patient-wal.ts';
@@ -120,6 +120,6 @@ test('a shortage is recognised across threads, and a failed sync never is one', 
   const path = '/Error: EMFILE: x';
   for (const code of ['EMFILE', 'ENFILE', 'EIO']) {
     const error = writeFailure(path, systemError(code, { operation: 'sync', path }));
-    assert.equal(isShortage(unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'))), code !== 'EIO');
+    assert.equal(isShortage(deserializeError(serializeError(error, 'ERR_MILLRACE_WORKER_DIED'))), code !== 'EIO');
   }
 });

@@ -1,6 +1,6 @@
 /** The jobs of backups and restores in the test's own thread. */
 import { type CopyJob, runCopyJob } from '../../src/backup/target/copy-job.ts';
-import { packError, unpackError } from '../../src/errors/millrace-error.ts';
+import { serializeError, deserializeError } from '../../src/errors/millrace-error.ts';
 import { runFlushJob } from '../../src/flush/flush-job.ts';
 import type { ObjectStore, ObjectStoreDescriptor } from '../../src/object/object-store.ts';
 import { openDescriptor } from '../../src/object/open-descriptor.ts';
@@ -36,5 +36,5 @@ export function inProcessCopies(): Copiers {
 }
 
 function asFromThread(error: unknown): never {
-  throw unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
+  throw deserializeError(serializeError(error, 'ERR_MILLRACE_WORKER_DIED'));
 }

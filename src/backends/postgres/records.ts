@@ -218,12 +218,12 @@ export function runRecordOf({ runs }: State, row: number, position: number): Run
 }
 
 /** A row of `runs` as one value. The driver's cost follows the number of values, and a merge loads many runs. */
-export const PACKED_RUN = `concat_ws(',', object_number, byte_offset, stream_id, position, first_offset, next_offset,
+export const RUN_AS_TEXT = `concat_ws(',', object_number, byte_offset, stream_id, position, first_offset, next_offset,
   end_offset, records, user_bytes, tracking_bytes, first_timestamp, last_timestamp, epoch, byte_length, chunks,
-  tracking_snapshot::int) AS packed`;
+  tracking_snapshot::int) AS serialized`;
 
-export function unpackRun({ packed }: { readonly packed: string }): RunRecord {
-  const values = JSON.parse(`[${packed}]`) as number[];
+export function deserializeRun({ serialized }: { readonly serialized: string }): RunRecord {
+  const values = JSON.parse(`[${serialized}]`) as number[];
   assert(values.every(Number.isSafeInteger), 'integers of the schema are exact as numbers');
   return {
     object_number: small(values[0] as number),

@@ -4,7 +4,7 @@ import type { BackupPlace } from '../target/catalogue.ts';
 import { required } from '../../base/assert.ts';
 import { releaseMemory } from '../../base/release-memory.ts';
 import { invalid } from '../../errors/argument-checks.ts';
-import { isMillraceError, MillraceError, unpackError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError, deserializeError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { ObjectStore, ObjectStoreComponent, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { openDescriptor } from '../../object/open-descriptor.ts';
@@ -173,7 +173,7 @@ function objectsBehind(call: Call): ObjectStore {
     },
     delete: async (keys, failed) => {
       const { gone, errors } = await call('delete', keys);
-      for (const [key, error] of errors) failed?.(key, unpackError(error));
+      for (const [key, error] of errors) failed?.(key, deserializeError(error));
       return gone;
     },
     removeUnfinished: (startedBefore, dryRun) => call('removeUnfinished', startedBefore, dryRun),

@@ -12,8 +12,8 @@ import { isOutage, retryIf } from '../../object/retry.ts';
 import { isEarly } from '../../base/early-time.ts';
 import { DateMarkers, undatedRunsOf } from '../common/date-markers.ts';
 import type { DeadEntries } from '../rewrite/page-rewriter.ts';
-import type { Layout, PackedLayout } from '../rewrite/layout.ts';
-import { jobOutput, packLayout } from '../rewrite/layout-message.ts';
+import type { Layout, SerializedLayout } from '../rewrite/layout.ts';
+import { jobOutput, serializeLayout } from '../rewrite/layout-message.ts';
 import { planLayout } from './layout-planner.ts';
 import type { Sleep } from '../common/pace.ts';
 import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from '../rewrite/rewrite-job.ts';
@@ -155,7 +155,7 @@ class JobRun {
   }
 
   /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */
-  async #layOut(now: number): Promise<Omit<Layout, 'outputs'> & { readonly layout: PackedLayout }> {
+  async #layOut(now: number): Promise<Omit<Layout, 'outputs'> & { readonly layout: SerializedLayout }> {
     const needed = await this.#neededTracking();
     const hasLag = this.#job.streams.some(({ stream }) => stream.config.keyCompaction?.minLag !== undefined);
     const commits = await this.#commitTimes(
@@ -167,7 +167,7 @@ class JobRun {
     );
     this.#job = { ...this.#job, streams: [], inputs: this.#job.inputs.map((input) => ({ ...input, runs: [] })) };
     return {
-      layout: packLayout(layout),
+      layout: serializeLayout(layout),
       dropped: layout.dropped,
       completeTo: layout.completeTo,
       heldFrom: layout.heldFrom,
@@ -209,7 +209,7 @@ class JobRun {
       : coordinator.coordinatorTime();
   }
 
-  async #rewrite(layout: PackedLayout, now: number, streamRetentions: Map<number, number>): Promise<RewriteResult> {
+  async #rewrite(layout: SerializedLayout, now: number, streamRetentions: Map<number, number>): Promise<RewriteResult> {
     const { coordinator, runner, objects, storeId, settings, spillDirectory } = this.#environment;
     const { inputKeys } = this.#plan;
     const isInline = inputKeys.some(isInlineKey);

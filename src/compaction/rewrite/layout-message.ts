@@ -5,9 +5,16 @@
 import { assert, required } from '../../base/assert.ts';
 import type { JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { RunReference } from '../../coordinator/coordinator.ts';
-import { type Mutable, numberAt, RUN_COLUMNS, unpackRun } from '../../record/run-columns.ts';
+import { type Mutable, numberAt, RUN_COLUMNS, deserializeRun } from '../../record/run-columns.ts';
 import { type ChunkForm, CHUNK_FORMS } from '../../record/chunk-form.ts';
-import type { LayoutOutput, LayoutOutputs, LayoutParent, LayoutRun, PackedLayout, PackedOutput } from './layout.ts';
+import type {
+  LayoutOutput,
+  LayoutOutputs,
+  LayoutParent,
+  LayoutRun,
+  SerializedLayout,
+  SerializedOutput,
+} from './layout.ts';
 import type { WrittenOutput } from './rewrite-job.ts';
 import { withTombstones } from '../common/generation.ts';
 
@@ -17,7 +24,7 @@ const KEYS: readonly LayoutRun['keys'][] = ['all', 'latest', 'complete'];
 const COLUMNS = 9;
 const PARENT_COLUMNS = 9;
 
-export function packLayout({ outputs }: LayoutOutputs): PackedLayout {
+export function serializeLayout({ outputs }: LayoutOutputs): SerializedLayout {
   const counts = outputs.map(({ runs }) => runs.length);
   const runCount = counts.reduce((sum, count) => sum + count, 0);
   const parentCount = outputs.reduce(
@@ -29,24 +36,24 @@ export function packLayout({ outputs }: LayoutOutputs): PackedLayout {
   const parents = new Float64Array(parentCount * PARENT_COLUMNS);
   let run = 0;
   let parent = 0;
-  const packed = outputs.map((output): PackedOutput => {
+  const serialized = outputs.map((output): SerializedOutput => {
     const firstRun = run;
     for (const item of output.runs) {
-      packLayoutRun(runs, run * COLUMNS, item, parent);
+      serializeLayoutRun(runs, run * COLUMNS, item, parent);
       run += 1;
       for (const from of item.parents) {
         const object = objects.get(from.objectKey) ?? objects.size;
         objects.set(from.objectKey, object);
-        packParent(parents, parent * PARENT_COLUMNS, from, object);
+        serializeParent(parents, parent * PARENT_COLUMNS, from, object);
         parent += 1;
       }
     }
     return { generation: output.generation, runs: output.runs.length, firstRun };
   });
-  return { outputs: packed, objectKeys: [...objects.keys()], runs, parents };
+  return { outputs: serialized, objectKeys: [...objects.keys()], runs, parents };
 }
 
-function packLayoutRun(numbers: Float64Array, at: number, run: LayoutRun, firstParent: number): void {
+function serializeLayoutRun(numbers: Float64Array, at: number, run: LayoutRun, firstParent: number): void {
   numbers[at] = run.streamId;
   numbers[at + 1] = run.firstOffset;
   numbers[at + 2] = run.nextOffset;
@@ -58,7 +65,7 @@ function packLayoutRun(numbers: Float64Array, at: number, run: LayoutRun, firstP
   numbers[at + 8] = run.parents.length;
 }
 
-function packParent(numbers: Float64Array, at: number, parent: LayoutParent, object: number): void {
+function serializeParent(numbers: Float64Array, at: number, parent: LayoutParent, object: number): void {
   numbers[at] = object;
   numbers[at + 1] = parent.byteOffset;
   numbers[at + 2] = parent.byteLength;
@@ -71,15 +78,18 @@ function packParent(numbers: Float64Array, at: number, parent: LayoutParent, obj
 }
 
 /** Runs make their parents when they are asked for them: whoever goes through a job has those of one at a time. */
-export function unpackLayout(packed: PackedLayout): LayoutOutputs {
+export function deserializeLayout(serialized: SerializedLayout): LayoutOutputs {
   return {
-    outputs: packed.outputs.map(({ generation, runs, firstRun }): LayoutOutput => {
-      return { generation, runs: Array.from({ length: runs }, (_, index) => new PackedRun(packed, firstRun + index)) };
+    outputs: serialized.outputs.map(({ generation, runs, firstRun }): LayoutOutput => {
+      return {
+        generation,
+        runs: Array.from({ length: runs }, (_, index) => new SerializedRun(serialized, firstRun + index)),
+      };
     }),
   };
 }
 
-class PackedRun implements LayoutRun {
+class SerializedRun implements LayoutRun {
   readonly streamId: number;
   readonly firstOffset: number;
   readonly nextOffset: number;
@@ -87,26 +97,26 @@ class PackedRun implements LayoutRun {
   readonly compression: ChunkForm;
   readonly snapshot: boolean;
   readonly keys: LayoutRun['keys'];
-  readonly #packed: PackedLayout;
+  readonly #serialized: SerializedLayout;
   readonly #run: number;
 
-  constructor(packed: PackedLayout, run: number) {
-    const { runs } = packed;
+  constructor(serialized: SerializedLayout, run: number) {
+    const { runs } = serialized;
     const at = run * COLUMNS;
     this.streamId = numberAt(runs, at);
     this.firstOffset = numberAt(runs, at + 1);
     this.nextOffset = numberAt(runs, at + 2);
     this.visibleFrom = numberAt(runs, at + 3);
-    this.compression = required(CHUNK_FORMS[numberAt(runs, at + 4)], 'a compression that was packed');
+    this.compression = required(CHUNK_FORMS[numberAt(runs, at + 4)], 'a compression that was serialized');
     this.snapshot = numberAt(runs, at + 5) === 1;
-    this.keys = required(KEYS[numberAt(runs, at + 6)], 'a treatment of keys that was packed');
-    this.#packed = packed;
+    this.keys = required(KEYS[numberAt(runs, at + 6)], 'a treatment of keys that was serialized');
+    this.#serialized = serialized;
     this.#run = run;
   }
 
   get parents(): readonly LayoutParent[] {
-    const { objectKeys, parents } = this.#packed;
-    return mapParents(this.#packed, this.#run, (at): LayoutParent => {
+    const { objectKeys, parents } = this.#serialized;
+    return mapParents(this.#serialized, this.#run, (at): LayoutParent => {
       return {
         objectKey: objectKeys[numberAt(parents, at)] as string,
         byteOffset: numberAt(parents, at + 1),
@@ -122,7 +132,7 @@ class PackedRun implements LayoutRun {
   }
 }
 
-function mapParents<T>({ runs }: PackedLayout, run: number, make: (at: number) => T): T[] {
+function mapParents<T>({ runs }: SerializedLayout, run: number, make: (at: number) => T): T[] {
   const first = numberAt(runs, run * COLUMNS + 7);
   const count = numberAt(runs, run * COLUMNS + 8);
   const made: T[] = [];
@@ -131,16 +141,20 @@ function mapParents<T>({ runs }: PackedLayout, run: number, make: (at: number) =
 }
 
 /** What the job wrote as output `number` of the layout, with the parents of its runs: as it is committed. */
-export function jobOutput(packed: PackedLayout, number: number, written: WrittenOutput): JobOutput {
-  const { generation: planned, runs: count, firstRun } = required(packed.outputs[number], 'an output of the layout');
+export function jobOutput(serialized: SerializedLayout, number: number, written: WrittenOutput): JobOutput {
+  const {
+    generation: planned,
+    runs: count,
+    firstRun,
+  } = required(serialized.outputs[number], 'an output of the layout');
   const { key, bytes, checksum, runs: numbers, hasTombstones } = written;
   const generation = hasTombstones ? withTombstones(planned) : planned;
   assert(numbers.length === count * RUN_COLUMNS, 'an output has the runs of its layout');
   const runs = Array.from({ length: count }, (_, index): JobRun => {
-    const run = unpackRun(numbers, index * RUN_COLUMNS) as Mutable<JobRun>;
-    run.parents = mapParents(packed, firstRun + index, (at): RunReference => {
-      const objectKey = packed.objectKeys[numberAt(packed.parents, at)] as string;
-      return { objectKey, byteOffset: numberAt(packed.parents, at + 1) };
+    const run = deserializeRun(numbers, index * RUN_COLUMNS) as Mutable<JobRun>;
+    run.parents = mapParents(serialized, firstRun + index, (at): RunReference => {
+      const objectKey = serialized.objectKeys[numberAt(serialized.parents, at)] as string;
+      return { objectKey, byteOffset: numberAt(serialized.parents, at + 1) };
     });
     return run;
   });

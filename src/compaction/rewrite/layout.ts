@@ -59,8 +59,8 @@ export interface Layout extends LayoutOutputs {
 }
 
 /** The outputs of a layout as `layout-message.ts` makes them: plain data that survives `postMessage`. */
-export interface PackedLayout {
-  readonly outputs: readonly PackedOutput[];
+export interface SerializedLayout {
+  readonly outputs: readonly SerializedOutput[];
   /** Of the inputs that the layout takes something of. */
   readonly objectKeys: readonly string[];
   /** Of all runs of all outputs, one output behind the other. */
@@ -69,7 +69,7 @@ export interface PackedLayout {
   readonly parents: Float64Array;
 }
 
-export interface PackedOutput {
+export interface SerializedOutput {
   readonly generation: number;
   /** How many, and the number of the first one. */
   readonly runs: number;

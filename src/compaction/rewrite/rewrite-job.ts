@@ -2,7 +2,7 @@
 import type { JobKind } from '../../coordinator/job.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { DeadEntries } from './page-rewriter.ts';
-import type { PackedLayout } from './layout.ts';
+import type { SerializedLayout } from './layout.ts';
 
 /** An object to read, as the coordinator knows it. */
 export interface RewriteInput {
@@ -23,7 +23,7 @@ export interface RewriteJob {
   readonly inputs: readonly RewriteInput[];
   /** The bytes of the inputs by key, where these are inline objects. */
   readonly contents?: ReadonlyMap<string, Uint8Array> | undefined;
-  readonly layout: PackedLayout;
+  readonly layout: SerializedLayout;
   /** One for each output, in order. */
   readonly keys: readonly string[];
   /** What to leave out of a feed's index. Default nothing. */

@@ -13,7 +13,7 @@ import { xxh64 } from '../../codec/checksum.ts';
 import { discardingWriter } from '../../object/discarding-writer.ts';
 import { lostUploadAsOutage } from '../../object/object-errors.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
-import { packRun, RUN_COLUMNS } from '../../record/run-columns.ts';
+import { serializeRun, RUN_COLUMNS } from '../../record/run-columns.ts';
 import { FrameChunker } from '../../segment/frame-chunker.ts';
 import { SegmentWriter } from '../../segment/writer.ts';
 import { BufferAccount } from './input-source.ts';
@@ -22,7 +22,7 @@ import { selectStream, type StreamSelection } from './key-pass.ts';
 import { KeySpill } from './key-spill.ts';
 import { planJob, type Wave } from './job-memory.ts';
 import type { LayoutOutput, LayoutOutputs, LayoutRun } from './layout.ts';
-import { unpackLayout } from './layout-message.ts';
+import { deserializeLayout } from './layout-message.ts';
 import { Pace, type Sleep } from '../common/pace.ts';
 import { ParentReader } from './parent-reader.ts';
 import type { RewriteCounters, RewriteInput, RewriteJob, RewriteResult, WrittenOutput } from './rewrite-job.ts';
@@ -94,7 +94,7 @@ class Rewrite {
 
   constructor(job: RewriteJob, objects: ObjectStore, environment: RewriteEnvironment) {
     this.#job = job;
-    this.#layout = unpackLayout(job.layout);
+    this.#layout = deserializeLayout(job.layout);
     this.#objects = objects;
     this.#environment = environment;
     const pace = new Pace(job.bytesPerSecond, environment.clock, environment.sleep);
@@ -195,7 +195,7 @@ class Rewrite {
     const planned = this.#layoutOf(output).runs;
     const numbers = new Float64Array(planned.length * RUN_COLUMNS);
     for (const [index, run] of runs.entries()) {
-      packRun(numbers, index * RUN_COLUMNS, run, planned[index]?.snapshot ?? false);
+      serializeRun(numbers, index * RUN_COLUMNS, run, planned[index]?.snapshot ?? false);
     }
     this.#finished.push({ key: this.#keyOf(output), bytes, checksum, runs: numbers, hasTombstones });
     this.#counters.writtenBytes += bytes;

@@ -25,11 +25,11 @@ export function* commitBatchesSliced(state: State, commit: BatchCommit): Sliced<
   const objectNumber = checkReserved(state, found, key).number;
   const placement = new BatchPlacement(state, commit.runs, commit.keepsOrder === true);
   const batches: BatchAnswer[] = [];
-  const packed: number[] = [];
+  const serialized: number[] = [];
   for (const parts of commit.batches) {
     const answer = yield* placement.judge(parts);
     batches.push(answer);
-    for (const number of packAnswer(answer)) packed.push(number);
+    for (const number of serializeAnswer(answer)) serialized.push(number);
   }
   const placed = yield* placement.finish();
   const refused: number[] = [];
@@ -50,7 +50,7 @@ export function* commitBatchesSliced(state: State, commit: BatchCommit): Sliced<
       refused,
       wal: undefined,
     },
-    { type: 'batchesJudged', objectNumber, answer: packed },
+    { type: 'batchesJudged', objectNumber, answer: serialized },
     ...(yield* placement.referenceEvents()),
   ];
   return { events, answer: { runs, batches, replayed: false } };
@@ -73,7 +73,7 @@ function* checkBatch(parts: readonly BatchPart[], { runs }: BatchCommit): Sliced
   });
 }
 
-function packAnswer({ nextOffsets, refusal }: BatchAnswer): number[] {
+function serializeAnswer({ nextOffsets, refusal }: BatchAnswer): number[] {
   const reason = refusal === undefined ? 0 : REFUSAL_REASONS.indexOf(refusal.reason) + 1;
   return [reason, refusal?.part ?? 0, ...nextOffsets.map((offset) => offset ?? ANSWER_DELETED)];
 }

@@ -53,9 +53,9 @@ export function rowsOf(span: ChunkSpan, chunks: readonly StoredChunk[], take: Re
           copyShort(view, place.contentAt, length, rows, end + ROW.content);
         } else {
           const raw = body.subarray(place.contentAt, place.contentAt + length);
-          const packed = codec === CODEC.none ? raw : compress(CODEC.lz4, raw);
-          bytes.set(packed.length < length ? packed : raw, end + ROW.content);
-          length = Math.min(length, packed.length);
+          const compressed = codec === CODEC.none ? raw : compress(CODEC.lz4, raw);
+          bytes.set(compressed.length < length ? compressed : raw, end + ROW.content);
+          length = Math.min(length, compressed.length);
         }
         rows.setUint32(end + ROW.epoch, header.epoch, true);
         rows.setFloat64(end + ROW.timestamp, place.timestamp, true);

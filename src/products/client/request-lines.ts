@@ -1,7 +1,7 @@
 /** Records as the body of an append. */
 import { flat } from '../../base/write-text.ts';
 import type { AppendOptions, RecordInput, RecordValue } from '../../index.ts';
-import { isBareValue, type PackedValues, type StagedRecords } from '../../internal.ts';
+import { isBareValue, type ValueRanges, type StagedRecords } from '../../internal.ts';
 import { linesOf } from '../../text/kernel-writer.ts';
 import { lineRecordOf } from '../lines/bounded-appender.ts';
 
@@ -19,7 +19,7 @@ const RECORDS = { format: 'records' };
 const NEWLINE = 10;
 
 /** The values are lines, so none holds a newline. */
-export function encodeValues({ bytes, ranges, length, valueBytes: total }: PackedValues): Encoded {
+export function encodeValues({ bytes, ranges, length, valueBytes: total }: ValueRanges): Encoded {
   const text = Buffer.allocUnsafe(total + length);
   const starts = new Uint32Array(length + 1);
   const valueBytes = new Uint32Array(length);

@@ -2,7 +2,7 @@
 import { Signal } from '../../base/signal.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamRecord } from '../../index.ts';
-import { type GroupSplit, type PackedValues, StagedRecords } from '../../internal.ts';
+import { type GroupSplit, type ValueRanges, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { LineRecord } from '../../text/record-line.ts';
 
@@ -21,7 +21,7 @@ export interface AppendTarget {
 }
 
 /** Their memory may be used again when the call that takes them returns. `kept` makes a copy that stays. */
-export type Records = StagedRecords | PackedValues;
+export type Records = StagedRecords | ValueRanges;
 
 /** Records that are durable. */
 export interface Kept {

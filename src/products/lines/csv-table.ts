@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { flat } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { quote } from '../../errors/quote.ts';
-import { PackedValues } from '../../internal.ts';
+import { ValueRanges } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
@@ -50,7 +50,7 @@ export class CsvTable implements Table {
     return this.#header !== undefined && this.#held.length > 0;
   }
 
-  belowHeader(lines: PackedValues): PackedValues {
+  belowHeader(lines: ValueRanges): ValueRanges {
     if (this.#header !== undefined) return lines;
     this.#hold(lines);
     this.#header = this.#takeHeader(false);
@@ -61,7 +61,7 @@ export class CsvTable implements Table {
     this.#line += lines;
   }
 
-  *push(lines: PackedValues): Generator<Rows, void> {
+  *push(lines: ValueRanges): Generator<Rows, void> {
     const isInQuotes = this.isOpen;
     const text = this.#hold(lines);
     // A long cell must not be parsed again for each chunk that cannot end it.
@@ -84,7 +84,7 @@ export class CsvTable implements Table {
     return this.#options.columns === undefined ? 'the header' : '--columns';
   }
 
-  #hold({ bytes, ranges }: PackedValues): Buffer {
+  #hold({ bytes, ranges }: ValueRanges): Buffer {
     const text = bytes.subarray(ranges[0], ranges.at(-1));
     this.#held.push(text);
     this.#held.push(LINE_END);
@@ -188,10 +188,10 @@ export class CsvTable implements Table {
 }
 
 /** `text` is empty or ends with LF. */
-function linesIn(text: Buffer): PackedValues {
+function linesIn(text: Buffer): ValueRanges {
   const ranges: number[] = [];
   for (let start = 0; start < text.length; start = (ranges.at(-1) as number) + 1) {
     ranges.push(start, text.indexOf(LINE_END, start));
   }
-  return new PackedValues(text, Uint32Array.from(ranges));
+  return new ValueRanges(text, Uint32Array.from(ranges));
 }

@@ -3,7 +3,7 @@
  * like that, so such lines are held until one of them is no JSON, or is a JSON line of its own.
  */
 import { isMillraceError } from '../../errors/millrace-error.ts';
-import type { PackedValues } from '../../internal.ts';
+import type { ValueRanges } from '../../internal.ts';
 import { KIB } from '../../limits/limits.ts';
 import {
   gluedAdvice,
@@ -34,7 +34,7 @@ export class FormGate {
   /** Checks the text, if its first value does not end on the first line. */
   #splitter: JsonSplitter | undefined;
   #beginsWithObject = false;
-  readonly #held: PackedValues[] = [];
+  readonly #held: ValueRanges[] = [];
 
   /** `isParsed`: each line has to be an object with certain fields, so any such object is meant as a record. */
   constructor(names: OptionNames, isParsed: boolean) {
@@ -43,7 +43,7 @@ export class FormGate {
   }
 
   /** The lines that may be stored by now. */
-  pass(lines: PackedValues): PackedValues[] {
+  pass(lines: ValueRanges): ValueRanges[] {
     for (let index = 0; index < lines.length && !this.#isOpen; index += 1) this.#see(lines.value(index));
     if (this.#suspicion === undefined && this.#held.length === 0) return [lines];
     this.#held.push(lines.kept());
@@ -51,7 +51,7 @@ export class FormGate {
   }
 
   /** Throws, or returns what it holds: at the end of the input, or at the `beginning` of a line that is too long. */
-  settle(beginning?: Buffer): PackedValues[] {
+  settle(beginning?: Buffer): ValueRanges[] {
     if (beginning !== undefined && !this.#isOpen) this.#see(beginning);
     // An object that a crash has cut off can seem to go on in the one line behind it.
     const isTorn = this.#filledLines <= 2 && this.#beginsWithObject && this.#splitter?.isBetweenValues === false;
@@ -60,7 +60,7 @@ export class FormGate {
   }
 
   /** Gives up its suspicion, and returns what it holds. */
-  release(): PackedValues[] {
+  release(): ValueRanges[] {
     this.#suspicion = undefined;
     return this.#held.splice(0);
   }

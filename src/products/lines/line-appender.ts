@@ -1,7 +1,7 @@
 /** Lines of a byte stream become records: split, appended as they arrive, and bounded on the way. */
 import { required } from '../../base/assert.ts';
 import type { LineMemory } from '../../codec/line-memory.ts';
-import { PackedValues, StagedRecords } from '../../internal.ts';
+import { ValueRanges, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormGate } from './form-gate.ts';
@@ -36,8 +36,8 @@ export interface Table {
   /** Once the header is known, if the kernel can read the rows. */
   readonly shape: TableShape | undefined;
   /** Keeps lines back until the header is known. Returns those that are now due for `push` or `skip`. */
-  belowHeader(lines: PackedValues): PackedValues;
-  push(lines: PackedValues): Iterable<Rows>;
+  belowHeader(lines: ValueRanges): ValueRanges;
+  push(lines: ValueRanges): Iterable<Rows>;
   /** The kernel has taken so many lines. */
   skip(lines: number): void;
   end(): Iterable<Rows>;
@@ -57,7 +57,7 @@ export interface LineOptions {
   /** Lines pass it before they become records. */
   readonly gate?: FormGate | undefined;
   /** Finds the lines to reject: their problems, by their index. */
-  readonly check?: ((lines: PackedValues) => readonly [number, string][]) | undefined;
+  readonly check?: ((lines: ValueRanges) => readonly [number, string][]) | undefined;
   /** As for the `LineSplitter`. */
   readonly jsonAdvice?: string | undefined;
   /** Default: no line is skipped, and the first that is rejected ends the input. */
@@ -122,8 +122,8 @@ export class LineAppender {
     for (const lines of this.#gate?.release() ?? []) await this.#append(lines);
   }
 
-  async #pass(part: PackedValues | LongLine): Promise<void> {
-    if (part instanceof PackedValues) {
+  async #pass(part: ValueRanges | LongLine): Promise<void> {
+    if (part instanceof ValueRanges) {
       for (const lines of this.#gate?.pass(part) ?? [part]) await this.#appendChecked(lines);
       return;
     }
@@ -134,7 +134,7 @@ export class LineAppender {
     this.#reject(part.text, part.reason, part.isLast);
   }
 
-  async #appendChecked(given: PackedValues): Promise<void> {
+  async #appendChecked(given: ValueRanges): Promise<void> {
     const problems = this.#check?.(given) ?? [];
     if (problems.length === 0) return this.#append(given);
     const lines = given.kept();
@@ -153,7 +153,7 @@ export class LineAppender {
     if (isLast) this.#ledger.reach((this.#nextLine += 1));
   }
 
-  #append(all: PackedValues): Promise<void> {
+  #append(all: ValueRanges): Promise<void> {
     const next = (this.#nextLine += all.length);
     if (this.#table !== undefined) {
       const lines = this.#table.belowHeader(all);
@@ -191,7 +191,7 @@ export class LineAppender {
   }
 
   /** `first` is the number of the first line. Yields whenever enough is staged. */
-  *#stageLines(given: PackedValues, first: number): Generator<void, void> {
+  *#stageLines(given: ValueRanges, first: number): Generator<void, void> {
     let lines = given;
     for (let index = 0; index < lines.length;) {
       const { sureEnd, unsureEnd } = this.#stageSure(lines, index, first);
@@ -210,7 +210,7 @@ export class LineAppender {
     return this.#records.bytes >= BYTES_AT_ONCE;
   }
 
-  #stageSure(lines: PackedValues, index: number, first: number): Stretch {
+  #stageSure(lines: ValueRanges, index: number, first: number): Stretch {
     const [kernel, table, ledger] = [this.#kernel, this.#table, this.#ledger];
     if (kernel === undefined || (table !== undefined && table.shape === undefined)) return unsure(index, lines.length);
     if (first + index < ledger.fromLine) return unsure(index, Math.min(lines.length, ledger.fromLine - first));
@@ -250,7 +250,7 @@ export class LineAppender {
   }
 }
 
-function rowsOf(lines: PackedValues, first: number): Rows {
+function rowsOf(lines: ValueRanges, first: number): Rows {
   return {
     length: lines.length,
     line: (index) => first + index,
@@ -260,12 +260,12 @@ function rowsOf(lines: PackedValues, first: number): Rows {
 }
 
 /** Of lines in memory that stays. */
-function sliceOf({ bytes, ranges }: PackedValues, start: number, end: number): PackedValues {
-  return new PackedValues(bytes, ranges.subarray(2 * start, 2 * end));
+function sliceOf({ bytes, ranges }: ValueRanges, start: number, end: number): ValueRanges {
+  return new ValueRanges(bytes, ranges.subarray(2 * start, 2 * end));
 }
 
 /** A line with the CR that the splitter may have left out. */
-function untrimmed({ bytes, ranges }: PackedValues, index: number): Buffer {
+function untrimmed({ bytes, ranges }: ValueRanges, index: number): Buffer {
   const end = ranges[2 * index + 1] as number;
   return bytes.subarray(ranges[2 * index], bytes[end] === CARRIAGE_RETURN ? end + 1 : end);
 }

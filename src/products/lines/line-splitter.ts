@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts';
 import type { LineMemory } from '../../codec/line-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
-import { PackedValues } from '../../internal.ts';
+import { ValueRanges } from '../../internal.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 
@@ -63,7 +63,7 @@ export class LineSplitter {
    * The lines that end in the next chunk. They are used before anybody else uses the memory, or kept with
    * `lines.kept()`. One that is too long comes in parts, so that input without any newline cannot fill the memory.
    */
-  *split(chunk: Buffer): Generator<PackedValues | LongLine, void> {
+  *split(chunk: Buffer): Generator<ValueRanges | LongLine, void> {
     let rest = chunk;
     while (rest.length > 0) {
       if (this.#pending.length > 0 || this.#overflow !== undefined) {
@@ -80,7 +80,7 @@ export class LineSplitter {
       const good = tooLong < 0 ? ranges : ranges.subarray(0, 2 * tooLong);
       const start = tooLong < 0 ? piece.lastIndexOf(NEWLINE) + 1 : (ranges[2 * tooLong] as number);
       const end = tooLong < 0 ? piece.length : piece.indexOf(NEWLINE, start);
-      if (good.length > 0) yield this.#counted(new PackedValues(piece, good, this.#memory));
+      if (good.length > 0) yield this.#counted(new ValueRanges(piece, good, this.#memory));
       // Of the chunk: the piece may have been overwritten meanwhile.
       yield* this.#keep(rest.subarray(start, end));
       rest = rest.subarray(end);
@@ -88,14 +88,14 @@ export class LineSplitter {
   }
 
   /** Ends the line that is pending: the last one of an input, when no `\n` ended it. */
-  *end(): Generator<PackedValues | LongLine, void> {
+  *end(): Generator<ValueRanges | LongLine, void> {
     const text = this.#pending.take();
     const end = this.#trim && text.at(-1) === CARRIAGE_RETURN ? text.length - 1 : text.length;
     const reason = end > this.#maxLineBytes ? this.#lineTooLong(text.subarray(0, end)) : this.#overflow;
     if (reason !== undefined) {
       [this.#overflow, this.#lines] = [undefined, this.#lines + 1];
       yield { text, reason, isLast: true };
-    } else if (text.length > 0) yield this.#counted(new PackedValues(text, Uint32Array.of(0, end)));
+    } else if (text.length > 0) yield this.#counted(new ValueRanges(text, Uint32Array.of(0, end)));
   }
 
   /** As much of `bytes` as the memory takes at once, in it. */
@@ -107,7 +107,7 @@ export class LineSplitter {
     return scratch.subarray(0, length);
   }
 
-  #counted(lines: PackedValues): PackedValues {
+  #counted(lines: ValueRanges): ValueRanges {
     this.#lines += lines.length;
     return lines;
   }

@@ -28,7 +28,7 @@ export type LoadOrder =
   | { readonly type: 'stop' };
 
 /** With the histograms as text. */
-type PackedCounts = Omit<SenderCounts, 'latency' | 'lateness'> & Readonly<Record<'latency' | 'lateness', string>>;
+type SerializedCounts = Omit<SenderCounts, 'latency' | 'lateness'> & Readonly<Record<'latency' | 'lateness', string>>;
 type SenderState = Pick<LoadSource, 'inFlight' | 'unsent' | 'held' | 'utilization'>;
 
 /** From a thread. */
@@ -37,6 +37,6 @@ export type LoadReply =
   /** It wants the next part of the payload file. */
   | { readonly type: 'more' }
   /** What has happened since the last one. */
-  | { readonly type: 'counts'; readonly counts: PackedCounts; readonly state: SenderState }
+  | { readonly type: 'counts'; readonly counts: SerializedCounts; readonly state: SenderState }
   /** An order is carried out. The last counts of a schedule came before. `refusal` is the result of `open`. */
   | { readonly type: 'done'; readonly refusal?: string | undefined };

@@ -99,8 +99,8 @@ export class ThreadSender implements LoadSource {
     // Under `--watch`, Node posts messages of its own on this port.
     if (reply.type !== 'counts') return;
     const { counts, state } = reply;
-    const latency = TimeHistogram.unpack(counts.latency);
-    addCounts(this.#counts, { ...counts, latency, lateness: TimeHistogram.unpack(counts.lateness) });
+    const latency = TimeHistogram.deserialize(counts.latency);
+    addCounts(this.#counts, { ...counts, latency, lateness: TimeHistogram.deserialize(counts.lateness) });
     Object.assign(this, state);
   }
 }

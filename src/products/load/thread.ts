@@ -13,7 +13,7 @@ export interface LoadThreadPort {
   send(reply: LoadReply): void;
 }
 
-/** Packing histograms takes a millisecond. */
+/** Serializing histograms takes a millisecond. */
 const COUNTS_INTERVAL = 200;
 
 export async function runLoadThread(data: LoadThreadData, port: LoadThreadPort): Promise<void> {
@@ -70,6 +70,6 @@ function partsFrom(port: LoadThreadPort): () => Promise<PayloadPart> {
 function sendCounts(sender: Sender, port: LoadThreadPort): void {
   const { inFlight, unsent, held, utilization } = sender;
   const taken = sender.takeCounts();
-  const counts = { ...taken, latency: taken.latency.pack(), lateness: taken.lateness.pack() };
+  const counts = { ...taken, latency: taken.latency.serialize(), lateness: taken.lateness.serialize() };
   port.send({ type: 'counts', counts, state: { inFlight, unsent, held, utilization } });
 }

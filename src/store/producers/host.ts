@@ -6,7 +6,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { assert } from '../../base/assert.ts';
 import type { FlushReason } from '../../base/channels.ts';
 import { systemTimers } from '../../base/timers.ts';
-import { isMillraceError, MillraceError, packError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError, serializeError } from '../../errors/millrace-error.ts';
 import type { FlushLane, FlushScheduler } from '../../flush/scheduler.ts';
 import type { Followers } from '../../read/followers.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../record/tracking-format.ts';
@@ -224,7 +224,7 @@ export class ProducerHost {
   fail(error: MillraceError): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;
-    this.#calls.tell({ type: 'failed', error: packError(error, 'ERR_MILLRACE_WORKER_DIED') });
+    this.#calls.tell({ type: 'failed', error: serializeError(error, 'ERR_MILLRACE_WORKER_DIED') });
     this.#calls.close();
     this.view.words.wake();
   }

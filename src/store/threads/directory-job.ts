@@ -2,7 +2,7 @@
 import { dirname, sep } from 'node:path';
 import { isOnOneVolume, NodeFileSystem, realPath } from '../../base/node-file-system.ts';
 import { releaseMemory } from '../../base/release-memory.ts';
-import { type ErrorData, packError } from '../../errors/millrace-error.ts';
+import { type ErrorData, serializeError } from '../../errors/millrace-error.ts';
 import { unmounted } from '../../object/mount-file-system.ts';
 import type { ObjectEntry, ObjectStore, ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { writeObject } from '../../object/write-object.ts';
@@ -57,7 +57,7 @@ function callsOf(root: string, objects: ObjectStore): DirectoryCalls {
     delete: async (keys) => {
       const errors = new Map<string, ErrorData>();
       const gone = await objects.delete(keys, (key, error) => {
-        errors.set(key, packError(error, 'ERR_MILLRACE_WRITE_FAILED'));
+        errors.set(key, serializeError(error, 'ERR_MILLRACE_WRITE_FAILED'));
       });
       return { gone, errors };
     },

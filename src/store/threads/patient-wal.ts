@@ -14,7 +14,7 @@ import type { Delegate } from '../../base/file-system.ts';
 import { Signal } from '../../base/signal.ts';
 import type { Timers } from '../../base/timers.ts';
 import { isLoadFailure } from '../../errors/load-failure.ts';
-import { type MillraceError, packError, unpackError } from '../../errors/millrace-error.ts';
+import { type MillraceError, serializeError, deserializeError } from '../../errors/millrace-error.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
 import type { LaneErasure } from '../../wal/eraser.ts';
@@ -59,7 +59,7 @@ export class PatientWal implements WalRunner {
       const isShort = this.#starting && lackedDescriptors(error);
       if ((isShort || (this.#starting && isLoadFailure(error))) && this.#waited < SHORTAGE_PATIENCE) {
         this.#restart(start).catch((cause: unknown) => {
-          failed(unpackError(packError(cause, 'ERR_MILLRACE_WORKER_DIED')));
+          failed(deserializeError(serializeError(cause, 'ERR_MILLRACE_WORKER_DIED')));
         });
         return;
       }

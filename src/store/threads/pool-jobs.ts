@@ -13,12 +13,12 @@ import { loadChecksum } from '../../codec/checksum.ts';
 import type { RewriteEnvironment } from '../../compaction/rewrite/rewrite.ts';
 import type { RewriteJob, RewriteResult } from '../../compaction/rewrite/rewrite-job.ts';
 import { asAccessDenied } from '../../errors/access-denied.ts';
-import { packError } from '../../errors/millrace-error.ts';
+import { serializeError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { shareCore } from '../../base/thread-priority.ts';
 import { type FlushJob, runFlushJob } from '../../flush/flush-job.ts';
 import type { JobAnswer } from '../../flush/job-runner.ts';
-import { packSegment, type PackedSegment } from '../../flush/segment-message.ts';
+import { serializeSegment, type SerializedSegment } from '../../flush/segment-message.ts';
 import { MeteredObjectStore } from '../../object/metered-object-store.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { openDescriptor } from '../../object/open-descriptor.ts';
@@ -49,7 +49,7 @@ export type PoolJob = (FlushJob | RewriteJob | CopyJob | DirectoryJob) & {
   readonly owner?: JobOwner;
   readonly garbageBytes?: number;
 };
-export type PoolResult = PackedSegment | RewriteResult | CopiedSegment | DirectoryResult;
+export type PoolResult = SerializedSegment | RewriteResult | CopiedSegment | DirectoryResult;
 
 /** Runs one job. Errors come back as data: a class does not survive the thread. */
 export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
@@ -62,8 +62,11 @@ export async function runPoolJob(job: PoolJob): Promise<JobAnswer<PoolResult>> {
     const value = await runJob(job).finally(closeIdleFiles).catch(endUnlessLoaded);
     return { ok: true, value, requests: await requestsSince(name) };
   } catch (error) {
-    const packed = packError(asOutOfMemory(error) ?? asAccessDenied(error) ?? error, 'ERR_MILLRACE_WORKER_DIED');
-    return { ok: false, error: packed, requests: await requestsSince(name) };
+    const serialized = serializeError(
+      asOutOfMemory(error) ?? asAccessDenied(error) ?? error,
+      'ERR_MILLRACE_WORKER_DIED',
+    );
+    return { ok: false, error: serialized, requests: await requestsSince(name) };
   }
 }
 
@@ -74,7 +77,8 @@ async function runJob(job: PoolJob): Promise<PoolResult> {
     return runCopyJob(job, await storeOf(job.from), await storeOf(job.to));
   }
   const objects = await storeOf(job.objects, job.owner);
-  if (job.type === 'flush') return packSegment(await runFlushJob(job, objects, job.gentle ? shareCore : undefined));
+  if (job.type === 'flush')
+    return serializeSegment(await runFlushJob(job, objects, job.gentle ? shareCore : undefined));
   if (job.type === 'call') return (await import('./directory-job.ts')).runDirectoryJob(job, objects);
   const { runRewriteJob } = await import('../../compaction/rewrite/rewrite.ts');
   return runRewriteJob(job, objects, environment);

@@ -4,7 +4,7 @@ import { limitedAddressSpace } from '../../base/address-space.ts';
 import { hasDescriptors, LOOP_DESCRIPTORS, shortageError } from '../../base/descriptors.ts';
 import { queueMicrotask } from '../../base/event-loop.ts';
 import type { Delegate } from '../../base/file-system.ts';
-import { MillraceError, unpackError } from '../../errors/millrace-error.ts';
+import { MillraceError, deserializeError } from '../../errors/millrace-error.ts';
 import { asOutOfMemory } from '../../errors/out-of-memory.ts';
 import { allocateDoorbell, Doorbell } from '../../ring/doorbell.ts';
 import type { CompressionState } from '../../wal/compression-state.ts';
@@ -136,7 +136,7 @@ export class WalThread implements WalRunner {
 
   #changed({ error, systemError }: ChangeReply): void {
     const waiting = this.#changing.shift();
-    if (error !== undefined) waiting?.reject(unpackError(error));
+    if (error !== undefined) waiting?.reject(deserializeError(error));
     else if (systemError === undefined) waiting?.resolve(true);
     else waiting?.reject(Object.assign(new Error(systemError.message), systemError));
     this.#keepAlive();
@@ -184,16 +184,16 @@ export class WalThread implements WalRunner {
       this.#keepAlive();
     }
     if (reply.type === 'refused') {
-      this.#adding.shift()?.reject(unpackError(reply.error));
+      this.#adding.shift()?.reject(deserializeError(reply.error));
       this.#keepAlive();
     }
     if (reply.type === 'erased') {
       if (reply.error === undefined) this.#erasing.shift()?.resolve();
-      else this.#erasing.shift()?.reject(unpackError(reply.error));
+      else this.#erasing.shift()?.reject(deserializeError(reply.error));
       this.#keepAlive();
     }
     if (reply.type === 'backlog') this.#compressor?.start();
-    if (reply.type === 'failed') this.#fail(unpackError(reply.error), true);
+    if (reply.type === 'failed') this.#fail(deserializeError(reply.error), true);
     if (reply.type === 'stopped') this.#ended = true;
   }
 

@@ -37,7 +37,7 @@ suite('histograms of times', () => {
     const [sum, part] = [new TimeHistogram(), new TimeHistogram()];
     sum.record(1);
     part.record(5);
-    sum.add(TimeHistogram.unpack(part.pack()));
+    sum.add(TimeHistogram.deserialize(part.serialize()));
     assert.equal(sum.count, 2);
     // On the way to another thread, times keep three digits.
     assert.ok(Math.abs(sum.percentiles().max - 5) <= 0.005);

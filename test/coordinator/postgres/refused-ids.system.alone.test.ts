@@ -136,8 +136,8 @@ describe('a resend through another process after a conflict', { skip }, () => {
       await assert.rejects(theirs.append(at + 1, value, given), notStored(at + 1));
       await assert.rejects(theirs.append(at + 1, 'a', { ...given, key: 'x' }), notStored(at + 1));
     }
-    assert.equal((await theirs.appendPacked(5, stagedOf(['a']))).duplicates, 1);
-    await assert.rejects(theirs.appendPacked(5, stagedOf(['p5'])), notStored(5));
+    assert.equal((await theirs.appendStagedFrom(5, stagedOf(['a']))).duplicates, 1);
+    await assert.rejects(theirs.appendStagedFrom(5, stagedOf(['p5'])), notStored(5));
   });
 
   test('waits for an append in flight that stores or passes its id', async (t) => {

@@ -8,7 +8,7 @@ import { RequestFailure, UnknownOutcome } from '../../client/failures.ts';
 import { type Encoded, encodeStaged, encodeValues } from '../../client/request-lines.ts';
 import { counted } from '../../command/text.ts';
 import { MillraceError } from '../../../errors/millrace-error.ts';
-import { PackedValues } from '../../../internal.ts';
+import { ValueRanges } from '../../../internal.ts';
 import { MIB } from '../../../limits/limits.ts';
 import type { AppendTarget, Kept, Records } from '../../lines/bounded-appender.ts';
 import type { OffsetRange } from '../../server/append-tally.ts';
@@ -51,7 +51,7 @@ export class RemoteAppender implements AppendTarget {
   /** Takes one record or more. Nothing is sent behind a failure. */
   appendOrThrow(records: Records): Promise<number> {
     if (this.#failure !== undefined) throw this.#failure.error;
-    const encoded = records instanceof PackedValues ? encodeValues(records) : encodeStaged(records);
+    const encoded = records instanceof ValueRanges ? encodeValues(records) : encodeStaged(records);
     return new Promise((resolve, reject) => {
       if (this.#queue.push({ ...encoded, stored: 0, resolve, reject }) === 1) void this.#drain();
     });

@@ -126,7 +126,7 @@ class History {
   }
 
   #publish(publisher: Publisher, retry: Retry, { stamp, records, logAppendTime }: StampedBatch): Promise<Appended> {
-    return publisher.appendPacked(retry.firstId, records).then(
+    return publisher.appendStagedFrom(retry.firstId, records).then(
       async ({ duplicates, firstOffset, splits }) => {
         this.openingId = undefined;
         if (duplicates < records.length) {
@@ -157,7 +157,7 @@ class History {
 async function confirm(publisher: Publisher, retry: Retry, isLatest: boolean): Promise<Appended> {
   const { firstId, records } = retry;
   const isWhole = publisher.isAtomic(records);
-  const { lastOffset = NaN } = await publisher.appendPacked(firstId, records).catch(rethrow);
+  const { lastOffset = NaN } = await publisher.appendStagedFrom(firstId, records).catch(rethrow);
   const first = lastOffset - records.length + 1;
   const baseOffset = await checkOriginal(retry, isLatest && isWhole && first >= 0 ? first : undefined);
   if (isLatest || baseOffset !== undefined) return { ...STORED_BEFORE, baseOffset };

@@ -5,10 +5,10 @@ import * as fc from 'fast-check';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { LineMemory } from '../../src/codec/line-memory.ts';
 import { MIB } from '../../src/limits/limits.ts';
-import { PackedValues } from '../../src/record/packed-values.ts';
+import { ValueRanges } from '../../src/record/value-ranges.ts';
 import type { RingGeometry } from '../../src/ring/geometry.ts';
 import { shortOrLong } from '../support/length.ts';
-import { lineMemories, packed } from '../support/packed-lines.ts';
+import { lineMemories, valueRanges } from '../support/value-ranges.ts';
 import { SMALL_RING } from '../support/stepped-lane.ts';
 import { SteppedWal } from '../support/stepped-wal.ts';
 
@@ -29,7 +29,7 @@ interface Ring {
   readonly flushes: number;
 }
 
-/** What is in the ring after groups were appended, some as packed values and the others one by one. */
+/** What is in the ring after groups were appended, some as ranges and the others one by one. */
 async function ringAfter(
   { geometry, flushes }: Ring,
   groups: readonly (readonly Buffer[])[],
@@ -41,7 +41,7 @@ async function ringAfter(
   const appended = groups.map((values, index) => {
     const memory = memoryOf(index);
     if (memory === undefined) return wal.lane.appendMany(stream, values);
-    const offset = wal.lane.appendMany(stream, packed(memory, values, shift));
+    const offset = wal.lane.appendMany(stream, valueRanges(memory, values, shift));
     memory.inputs[0]?.fill('\n');
     return offset;
   });
@@ -61,7 +61,7 @@ async function ringAfter(
 }
 
 for (const [name, memory] of lineMemories(1, MIB)) {
-  describe(`values packed in ${name}`, () => {
+  describe(`values as ranges in ${name}`, () => {
     before(loadChecksum);
 
     it('leave the same bytes in the ring as the same values one by one', async () => {
@@ -94,10 +94,10 @@ for (const [name, memory] of lineMemories(1, MIB)) {
 
     it('are refused as a whole, at once, when one is too large', async () => {
       const wal = await SteppedWal.open({ maxRecordBytes: 100 });
-      const values = packed(memory, ['ok', 'x'.repeat(101)]);
+      const values = valueRanges(memory, ['ok', 'x'.repeat(101)]);
       assert.throws(() => wal.lane.appendMany(wal.stream(1), values), { code: 'ERR_MILLRACE_RECORD_TOO_LARGE' });
       assert.equal(wal.stream(1).nextOffset, 0);
-      assert.equal(await wal.lane.appendMany(wal.stream(1), new PackedValues(Buffer.alloc(0), new Uint32Array(0))), 0);
+      assert.equal(await wal.lane.appendMany(wal.stream(1), new ValueRanges(Buffer.alloc(0), new Uint32Array(0))), 0);
     });
   });
 }

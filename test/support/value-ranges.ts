@@ -1,6 +1,6 @@
 /** Values as a line splitter delivers them: in memory that is used for the next ones at once. */
 import { lineMemory, LineMemory } from '../../src/codec/line-memory.ts';
-import { PackedValues } from '../../src/record/packed-values.ts';
+import { ValueRanges } from '../../src/record/value-ranges.ts';
 
 /** By name: both do the same, and the second takes over where the kernel cannot run. */
 export function lineMemories(inputs: number, inputBytes: number): readonly (readonly [string, LineMemory])[] {
@@ -11,7 +11,7 @@ export function lineMemories(inputs: number, inputBytes: number): readonly (read
 }
 
 /** No value has a newline. They lie in the first input, behind `shift` bytes of something else. */
-export function packed(memory: LineMemory, values: readonly (string | Uint8Array)[], shift = 0): PackedValues {
+export function valueRanges(memory: LineMemory, values: readonly (string | Uint8Array)[], shift = 0): ValueRanges {
   const input = memory.inputs[0] as Buffer;
   let end = shift;
   for (const value of values) {
@@ -20,5 +20,5 @@ export function packed(memory: LineMemory, values: readonly (string | Uint8Array
     end += 1;
   }
   const bytes = input.subarray(shift, end);
-  return new PackedValues(bytes, memory.split(bytes, false), memory);
+  return new ValueRanges(bytes, memory.split(bytes, false), memory);
 }

@@ -4,7 +4,7 @@
  */
 import type { LineMemory } from '../codec/line-memory.ts';
 
-export class PackedValues {
+export class ValueRanges {
   /** What the ranges are of. */
   readonly bytes: Buffer;
   /** By twice the number of a value: where its first byte is, and the one behind its last. */
@@ -44,7 +44,7 @@ export class PackedValues {
   }
 
   /** The same in memory that stays. */
-  kept(): PackedValues {
-    return this.memory === undefined ? this : new PackedValues(Buffer.from(this.bytes), this.ranges.slice());
+  kept(): ValueRanges {
+    return this.memory === undefined ? this : new ValueRanges(Buffer.from(this.bytes), this.ranges.slice());
   }
 }
