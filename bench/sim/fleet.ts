@@ -162,7 +162,7 @@ export class Fleet {
         view.objects.filter(({ key }) => keys.has(key)),
       );
     });
-    for (let lane = 0; lane < settings.maxConcurrentJobs; lane += 1) this.#startNext();
+    for (let worker = 0; worker < settings.maxConcurrentJobs; worker += 1) this.#startNext();
   }
 
   #stepsOf(plan: JobPlan, inputs: readonly ObjectFacts[]): JobPlan[] {
@@ -173,7 +173,7 @@ export class Fleet {
     return atOnce(splitIntoSteps(plan, runs, limits));
   }
 
-  /** `steps`: those that the job of this lane has left. */
+  /** `steps`: those that the job of this worker has left. */
   #startNext(steps: JobPlan[] = []): void {
     let job: Job | undefined;
     let plan: JobPlan | undefined;

@@ -5,9 +5,9 @@
 export async function sideBySide<T>(items: readonly T[], work: (item: T) => Promise<void>, atOnce = 16): Promise<void> {
   const queue = items.values();
   const failures: unknown[] = [];
-  const lane = async (): Promise<void> => {
+  const worker = async (): Promise<void> => {
     for (const item of queue) if (failures.length === 0) await work(item);
   };
-  await Promise.all(items.slice(0, atOnce).map(() => lane().catch((error: unknown) => failures.push(error))));
+  await Promise.all(items.slice(0, atOnce).map(() => worker().catch((error: unknown) => failures.push(error))));
   if (failures.length > 0) throw failures[0];
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { sideBySide } from '../../src/base/side-by-side.ts';
 
-test('every item is worked on, by no more lanes than asked for', async () => {
+test('every item is worked on, by no more workers than asked for', async () => {
   const done: number[] = [];
   let [running, most] = [0, 0];
   const work = async (item: number) => {

@@ -173,7 +173,7 @@ suite('the planner', () => {
     assert.deepEqual(plans(many(2, {})), ['first generation 2 true']);
   });
 
-  test('packs in one lane in the background, and only what the disk and the request allow', () => {
+  test('packs in one worker in the background, and only what the disk and the request allow', () => {
     const backlog = many(5, { generation: 2, bytes: 100 * MIB });
     assert.deepEqual(plans(backlog), ['packing 1 true']);
     assert.equal(plans(backlog, { isCall: true }).length, 2);

@@ -8,7 +8,7 @@ const OVERDUE_AGE = 3_600_000;
 
 /**
  * The `plans` of the other planners, with leave to pack unless more merges are due than can run, or flushes may be
- * waiting for them. Packing by itself gets only the lanes that they leave, and in the background only one.
+ * waiting for them. Packing by itself gets only the workers that they leave, and in the background only one.
  */
 export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
   const { view, settings, limits, force, busy, isCall = false, packedBytes = 0, freeBytes = Infinity } = context;
@@ -19,7 +19,7 @@ export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
     plans.filter(({ kind }) => kind === 'merge').length > settings.maxConcurrentJobs ||
     liveRunsOf(view.objects) > 2 * runBound(view.streams, liveBytesOf(view.objects), limits);
   if (room <= 0 || (isBehind && !isCall)) return plans;
-  const lanes = Math.max(0, settings.maxConcurrentJobs - plans.length - Math.min(1, busy?.size ?? 0));
+  const idleWorkers = Math.max(0, settings.maxConcurrentJobs - plans.length - Math.min(1, busy?.size ?? 0));
   const maxBytes = Math.min(room, freeBytes);
   const due = context.available.filter((object) => {
     // Objects are whole pages.
@@ -28,7 +28,7 @@ export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
     return isLoaded ? age >= OVERDUE_AGE : force || object.generation > 0 || age >= settings.maxFirstGenerationAge;
   });
   const groups = groupsOf(due, { maxInputs: settings.maxInputs, maxBytes: Math.min(maxBytes, settings.targetBytes) });
-  const own = groups.slice(0, isCall ? lanes : Math.min(1, lanes)).map((group) => {
+  const own = groups.slice(0, isCall ? idleWorkers : Math.min(1, idleWorkers)).map((group) => {
     return {
       ...planOf('rewrite', 'packing', group, { continues: !isLoaded, packs: true }),
       rank: Number.MAX_SAFE_INTEGER,
