@@ -1,6 +1,6 @@
 /**
  * When a stream is so far above `retention.maxBytes` that its oldest run must be read and trimmed, because waiting for
- * the whole run to go would take too long. Except in tables, only runs that compaction wrote are trimmed.
+ * the whole run to go would take too long. Except in compacted streams, only runs that compaction wrote are trimmed.
  * `postgres/due-streams.ts` has the same rule in SQL.
  */
 import type { FoundRun, OversizedStream } from './coordinator.ts';

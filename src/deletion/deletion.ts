@@ -84,10 +84,10 @@ export class Upkeep {
 
   #expire(all: boolean, signal?: AbortSignal, isLast = false): Promise<unknown> {
     const grown = this.#parts.writer?.flush.grown;
-    // A short process must not read the tables that others have filled.
-    const onlyTables = isLast ? new Set(grown) : undefined;
+    // A short process must not read the compacted streams that others have filled.
+    const onlyCompacted = isLast ? new Set(grown) : undefined;
     grown?.clear();
-    return this.#retention.pass(all, onlyTables, signal).finally(() => this.#repair(all ? 'request' : 'round'));
+    return this.#retention.pass(all, onlyCompacted, signal).finally(() => this.#repair(all ? 'request' : 'round'));
   }
 
   /** Does all that is due. */

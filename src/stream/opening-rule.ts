@@ -19,7 +19,7 @@ export function openedConfig(
 ): StreamConfig {
   if (isUnwritten && isBlank(config)) return configOf(opening.config, config);
   const wanted = configOf(opening.changes ?? {}, config);
-  // A table's `maxBytes` does not count its replaced values, which would then push out live ones.
+  // A compacted stream's `maxBytes` does not count its replaced values, which would then push out live ones.
   const keepsLess = wanted.cleanup === 'compact' || config.retention.maxBytes !== undefined;
   if (isUnwritten || wanted.cleanup === config.cleanup || !keepsLess) return wanted;
   throw new MillraceError(

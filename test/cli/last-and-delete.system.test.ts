@@ -12,8 +12,8 @@ for (const way of ['directory', 'server']) {
   test(`read --last counts records across gaps, and delete removes their stream, through a ${way}`, async (t) => {
     const folder = new StoreFolder(t);
     const store = await folder.open();
-    const table = await store.stream('s', { cleanup: 'compact' });
-    await table.appendMany(
+    const compacted = await store.stream('s', { cleanup: 'compact' });
+    await compacted.appendMany(
       ['a', 'b', 'c', 'c', 'c'].map((key, day) => ({ key, value: key, timestamp: day * 86_400_000 })),
     );
     await store.flush();

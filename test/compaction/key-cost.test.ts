@@ -53,7 +53,7 @@ for (const [name, config] of [
   ['', {}],
   [' under a deletion deadline', { deletionDeadline: HOUR }],
 ] as const) {
-  test(`a busy tiny stream never has idle tables copied${name}`, async () => {
+  test(`a busy tiny stream never has idle compacted streams copied${name}`, async () => {
     const world = await World.open();
     const [tiny = 0] = await load(world, [10, 100 * KIB, MIB, 9 * MIB], config);
     assertAtMost(await writtenByDay(world, 2, () => [status(tiny)]), TINY_BYTES);
@@ -61,7 +61,7 @@ for (const [name, config] of [
   });
 }
 
-test('bytes per day level off at one copy of the tables that have a trickle of deletions', async () => {
+test('bytes per day level off at one copy of the compacted streams that have a trickle of deletions', async () => {
   const world = await World.open();
   const [tiny = 0, medium = 0, large = 0] = await load(world, [10, MIB, 9 * MIB, 9 * MIB]);
   const written = await writtenByDay(world, 6, (turn) => [
@@ -72,7 +72,7 @@ test('bytes per day level off at one copy of the tables that have a trickle of d
   assert.ok((await world.read(large)).filter(({ value }) => value === null).length <= 3 * TURNS);
 });
 
-test('stored offsets do not have an idle table copied', async () => {
+test('stored offsets do not have an idle compacted stream copied', async () => {
   const world = await World.open();
   const [streamId = 0] = await load(world, [MIB]);
   await world.append({ streamId, tracking: [{ type: TRACKING_ENTRY.offset, reference: 'reader', offset: 0 }] });
@@ -101,7 +101,7 @@ test('small streams that change at different times have their object copied abou
   assertAtMost([written.reduce((sum, bytes) => sum + bytes) / written.length], 900 * KIB + TINY_BYTES);
 });
 
-test('a table that an earlier release compacted into one object with a tiny stream is copied once more', async () => {
+test('a compacted stream that an earlier release compacted into one object with a tiny stream is copied once more', async () => {
   const world = await World.open();
   world.generation = COMPACTED_GENERATION;
   const [tiny = 0] = await load(world, [10, 9 * MIB]);
@@ -113,13 +113,13 @@ test('a table that an earlier release compacted into one object with a tiny stre
 });
 
 for (const config of [{ deletionDeadline: HOUR }, { deletionDeadline: 4 * HOUR }, { retention: { maxBytes: MIB } }]) {
-  test(`a stream with ${JSON.stringify(config)} does not set the pace for tables of its size`, async () => {
+  test(`a stream with ${JSON.stringify(config)} does not set the pace for compacted streams of its size`, async () => {
     const world = await World.open();
     const slow = { deletionDeadline: 30 * DAY, retention: { maxBytes: 100 * MIB } };
     const urgent = await world.stream('s0', { cleanup: 'compact', compression: 'none', ...slow, ...config });
     const all: Part = { streamId: urgent, records: keyed(4, 4, 'x'.repeat(20 * KIB)), compression: 'none' };
-    const [, table = 0] = await load(world, [80 * KIB, 4 * MIB], slow);
-    assertAtMost(await writtenByDay(world, 2, () => [all, status(table)]), 7 * MIB);
+    const [, compacted = 0] = await load(world, [80 * KIB, 4 * MIB], slow);
+    assertAtMost(await writtenByDay(world, 2, () => [all, status(compacted)]), 7 * MIB);
   });
 }
 

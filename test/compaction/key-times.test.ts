@@ -7,7 +7,7 @@ import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.
 import type { KeyCompaction } from '../../src/index.ts';
 import { DAY, HOUR, keyed, latestOf, MINUTE, type SeenRecord, World } from './world.ts';
 
-function table(world: World, keyCompaction: KeyCompaction, name = 'table'): Promise<number> {
+function compactedStream(world: World, keyCompaction: KeyCompaction, name = 'table'): Promise<number> {
   return world.stream(name, { cleanup: 'compact', compression: 'none', keyCompaction });
 }
 
@@ -22,7 +22,7 @@ async function offsets(world: World, streamId: number): Promise<number[]> {
 
 test('a record within minLag is not dropped and replaces none, also in the job of another stream', async () => {
   const world = await World.open();
-  const ids = [await table(world, { minLag: DAY }), await table(world, {}, 'other')] as const;
+  const ids = [await compactedStream(world, { minLag: DAY }), await compactedStream(world, {}, 'other')] as const;
   const agent = world.agent();
   for (let round = 0; round < 2; round += 1) {
     await world.append(...ids.map((streamId) => ({ streamId, records: keyed(2, 1) })));
@@ -38,7 +38,7 @@ test('both lags hold under steady merges', async () => {
   const world = await World.open();
   const random = new SeededRandom(3);
   const lag = 4 * HOUR;
-  const streamId = await table(world, { minLag: lag, maxLag: lag + HOUR });
+  const streamId = await compactedStream(world, { minLag: lag, maxLag: lag + HOUR });
   const agent = world.agent({ minInputs: 2 });
   const written: SeenRecord[] = [];
   for (let offset = 0; offset < 48; offset += 1) {
@@ -67,7 +67,10 @@ test('both lags hold under steady merges', async () => {
 
 test("another stream's job does not put off the maxLag of a key that keeps changing", async () => {
   const world = await World.open();
-  const ids = [await table(world, { maxLag: HOUR }), await table(world, { maxLag: 1 }, 'other')] as const;
+  const ids = [
+    await compactedStream(world, { maxLag: HOUR }),
+    await compactedStream(world, { maxLag: 1 }, 'other'),
+  ] as const;
   const agent = world.agent({ dirtyRatio: 0.9 });
   for (let round = 0; round < 3; round += 1) {
     await world.append(...ids.map((streamId) => ({ streamId, records: keyed(1, 1) })));
@@ -81,7 +84,7 @@ test("another stream's job does not put off the maxLag of a key that keeps chang
 
 test('equal lags cost one job per period, also if every flush has an old timestamp', async () => {
   const world = await World.open();
-  const streamId = await table(world, { minLag: 16 * MINUTE, maxLag: 16 * MINUTE });
+  const streamId = await compactedStream(world, { minLag: 16 * MINUTE, maxLag: 16 * MINUTE });
   for (let flush = 0; flush < 12; flush += 1) {
     const records = [DAY, 0].map((age) => ({ key: 'key', value: 'x', timestamp: world.clock.now() - age }));
     await world.append({ streamId, records });
@@ -97,7 +100,7 @@ test('equal lags cost one job per period, also if every flush has an old timesta
 
 test('runs that periods keep apart are not merged again and again for the bound on runs', async () => {
   const world = await World.open();
-  const streamId = await table(world, { minLag: 16 * HOUR, maxLag: 17 * HOUR });
+  const streamId = await compactedStream(world, { minLag: 16 * HOUR, maxLag: 17 * HOUR });
   for (let hour = 0; hour < 12; hour += 1) {
     await world.append({ streamId, records: keyed(1, 1) });
     world.clock.advance(HOUR);
@@ -113,7 +116,7 @@ test('runs that periods keep apart are not merged again and again for the bound 
 
 test('a tombstone that ripens during a sweep brings no key back', async () => {
   const world = await World.open();
-  const streamId = await table(world, { minLag: HOUR, tombstoneRetention: 0 });
+  const streamId = await compactedStream(world, { minLag: HOUR, tombstoneRetention: 0 });
   const options = { targetBytes: 4_096 };
   const append = (key: string, value: string | null, age: number) =>
     world.append({ streamId, records: [{ key, value, timestamp: world.clock.now() - age }], compression: 'none' });
@@ -133,7 +136,8 @@ test('a tombstone that ripens during a sweep brings no key back', async () => {
 test('streams that were found too young are compacted once time has passed, or their lag is cleared', async () => {
   const world = await World.open();
   const ids: number[] = [];
-  for (const name of 'abcd') ids.push(await table(world, { minLag: ids.length < 2 ? 3 * HOUR : 9 * DAY }, name));
+  for (const name of 'abcd')
+    ids.push(await compactedStream(world, { minLag: ids.length < 2 ? 3 * HOUR : 9 * DAY }, name));
   await world.append(...ids.map((streamId) => ({ streamId, records: keyed(2, 1) })));
   const agent = world.agent({}, { limits: { stepRuns: 2 } });
   const counts = () => Promise.all(ids.map(async (id) => (await world.read(id)).length));
@@ -151,7 +155,7 @@ test('maxLag starts one job for the streams of an object, which copies no idle s
     const world = await World.open();
     const ids: number[] = [];
     while (ids.length < 2 + idle)
-      ids.push(await table(world, ids.length < 2 ? { maxLag: MINUTE } : {}, `t${ids.length}`));
+      ids.push(await compactedStream(world, ids.length < 2 ? { maxLag: MINUTE } : {}, `t${ids.length}`));
     await world.append(...ids.map((streamId) => ({ streamId, records: keyed(20, 20) })));
     const agent = world.agent();
     await agent.compact({ force: true });
@@ -169,7 +173,11 @@ test('maxLag starts one job for the streams of an object, which copies no idle s
 
 test('each stream keeps tombstones for its own time, and a short one has no other copied twice', async () => {
   const world = await World.open();
-  const ids = [await table(world, {}, 'short'), await table(world, {}), await table(world, {}, 'long')] as const;
+  const ids = [
+    await compactedStream(world, {}, 'short'),
+    await compactedStream(world, {}),
+    await compactedStream(world, {}, 'long'),
+  ] as const;
   await world.append(...ids.map((streamId) => ({ streamId, records: [{ key: 'gone', value: null }] })));
   const agent = world.agent();
   await agent.compact({ force: true });
@@ -192,7 +200,10 @@ test('each stream keeps tombstones for its own time, and a short one has no othe
 
 test('nothing ripens or expires while the clock is not trusted', async () => {
   const world = await World.open();
-  const ids = [await table(world, { minLag: 1, maxLag: 1 }), await table(world, { tombstoneRetention: 0 }, 'other')];
+  const ids = [
+    await compactedStream(world, { minLag: 1, maxLag: 1 }),
+    await compactedStream(world, { tombstoneRetention: 0 }, 'other'),
+  ];
   await world.append(...ids.map((streamId) => ({ streamId, records: [...keyed(1, 1), { key: 'key0', value: null }] })));
   const agent = world.agent({}, { trustsClock: () => false });
   await jobsAfter(world, agent, DAY, true);

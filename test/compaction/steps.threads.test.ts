@@ -157,9 +157,9 @@ suite('key compaction in steps', () => {
   test('ends when a large stream is a small part of the objects that hold it', async () => {
     const crowd = await Crowd.of(100);
     const { world } = crowd;
-    const table = await world.stream('table', { cleanup: 'compact' });
+    const compacted = await world.stream('table', { cleanup: 'compact' });
     const others = crowd.ids.map((streamId) => ({ streamId, records: plain(1) }));
-    await world.append(...others, { streamId: table, records: keyed(20, 18) });
+    await world.append(...others, { streamId: compacted, records: keyed(20, 18) });
     world.clock.advance(HOUR);
     const runner: CompactionRunner = { rewrite: (job) => (world.jobs.length < 5 ? world.rewrite(job) : assert.fail()) };
     const { jobs, recordsDropped } = await world.agent({}, { limits: { keyedRecords: 8 }, runner }).compact();

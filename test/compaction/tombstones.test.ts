@@ -142,7 +142,7 @@ suite('a tombstone in an idle stream', () => {
 });
 
 suite('a backdated tombstone that is rewritten every hour', () => {
-  const causes: Record<string, (world: World, table: number, other: number, hour: number) => Promise<unknown>> = {
+  const causes: Record<string, (world: World, compacted: number, other: number, hour: number) => Promise<unknown>> = {
     'new keys': (world, streamId) => world.append({ streamId, records: keyed(1, 1) }),
     'the keys of another stream': (world, _, streamId) => world.append({ streamId, records: keyed(1, 1) }),
     'the trims of another stream': (world, _, streamId, hour) => world.coordinator.trim(streamId, hour),
@@ -151,23 +151,26 @@ suite('a backdated tombstone that is rewritten every hour', () => {
     test(`for ${name} stays for exactly its retention after its value`, async () => {
       const world = await World.open();
       const config = { ...COMPACT, deletionDeadline: HOUR / 2, compression: 'none' } as const;
-      const [table, other] = [await world.stream('table', config), await world.stream('other', config)];
+      const [compacted, other] = [await world.stream('table', config), await world.stream('other', config)];
       const records = [{ key: 'gone', value: 'secret' }, ...DELETED].map((record) => ({ ...record, timestamp: 1 }));
-      await world.append({ streamId: table, records, compression: 'none' }, { streamId: other, records: keyed(9, 9) });
+      await world.append(
+        { streamId: compacted, records, compression: 'none' },
+        { streamId: other, records: keyed(9, 9) },
+      );
       world.clock.advance(2 * DAY);
       const compact = (): Promise<{ jobs: number }> => world.agent({ tombstoneRetention: 5 * HOUR }).compact();
       await compact();
       await world.clean();
       assert.equal(await world.holds('secret'), false);
       for (let hour = 1; hour <= 5; hour += 1) {
-        assert.deepEqual(await tombstones(world, table), ['gone'], `before hour ${hour}`);
+        assert.deepEqual(await tombstones(world, compacted), ['gone'], `before hour ${hour}`);
         const before = await world.committedKeys();
-        await cause(world, table, other, hour);
+        await cause(world, compacted, other, hour);
         world.clock.advance(HOUR);
         await compact();
         assert.ok((await world.committedKeys()).every((key) => !before.includes(key)));
       }
-      assert.deepEqual(await tombstones(world, table), []);
+      assert.deepEqual(await tombstones(world, compacted), []);
       await world.check();
     });
   }

@@ -48,12 +48,12 @@ suite('a deletion deadline', () => {
   test('erases a value that its key has replaced, in the background and not before it is due', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
-    await table.appendMany(noises(200, 100).map((value, index) => ({ key: `k${index}`, value })));
-    await table.append('SECRET', { key: 'secret' });
+    const compacted = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
+    await compacted.appendMany(noises(200, 100).map((value, index) => ({ key: `k${index}`, value })));
+    await compacted.append('SECRET', { key: 'secret' });
     await store.flush();
     await store.compact({ force: true });
-    await table.append('public', { key: 'secret' });
+    await compacted.append('public', { key: 'secret' });
     await store.flush();
     await host.pass(HOUR / 2);
     assert.ok(host.holds('SECRET'));
@@ -209,15 +209,15 @@ suite('wrong time', () => {
   test('after a jump ahead keeps tombstones for ten minutes', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { cleanup: 'compact' });
-    await table.append(null, { key: 'k' });
+    const compacted = await store.stream('table', { cleanup: 'compact' });
+    await compacted.append(null, { key: 'k' });
     await store.flush();
     await store.compact({ force: true });
     host.time.jump(host.time.now() + 20 * DAY);
     await store.compact({ force: true });
-    assert.equal((await collect(table.read())).length, 1);
+    assert.equal((await collect(compacted.read())).length, 1);
     await host.pass(11 * MINUTE);
-    assert.equal((await collect(table.read())).length, 0);
+    assert.equal((await collect(compacted.read())).length, 0);
   });
 
   for (const when of ['before', 'during'] as const) {
@@ -242,14 +242,14 @@ suite('wrong time', () => {
   test('in the timestamp of a replacing record lets no merge postpone the deadline', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
-    await table.appendMany([
+    const compacted = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
+    await compacted.appendMany([
       { key: 'secret', value: 'SECRET' },
       { key: 'bulk', value: noise(50_000) },
     ]);
     await store.compact({ force: true });
     for (const key of ['secret', 'other']) {
-      await table.append('public', { key, timestamp: host.time.now() + 2 * HOUR });
+      await compacted.append('public', { key, timestamp: host.time.now() + 2 * HOUR });
       await store.flush();
     }
     await host.pass(HOUR, 30);

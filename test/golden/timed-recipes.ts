@@ -9,8 +9,8 @@ async function make(dir: string, backup?: string): Promise<void> {
   });
   try {
     const keyCompaction = { minLag: 60_000, maxLag: 3_600_000, tombstoneRetention: 0 };
-    const table = await store.stream('created', { ifNew: { cleanup: 'compact', keyCompaction } });
-    await table.append('value', { key: 'key', timestamp: 1_700_000_000_000 });
+    const compacted = await store.stream('created', { ifNew: { cleanup: 'compact', keyCompaction } });
+    await compacted.append('value', { key: 'key', timestamp: 1_700_000_000_000 });
     await (await store.stream('configured')).configure({ keyCompaction: { maxLag: 1 } });
     await store.flush();
     if (backup !== undefined) await store.backup(backup);

@@ -41,9 +41,9 @@ test('the age follows offsets, trims and truncations, in the writer and in a rea
 
 test('a record that key compaction has removed is not unread, and neither is one that waits', async (t) => {
   const store = await openStore(t, { compaction: false });
-  const [table, jobs] = [await store.stream('table', { cleanup: 'compact' }), await store.stream('jobs')];
-  for (const each of [table, jobs]) await each.appendMany(aged(9, 8, 7));
-  await table.storeOffset('reader', 0);
+  const [compacted, jobs] = [await store.stream('table', { cleanup: 'compact' }), await store.stream('jobs')];
+  for (const each of [compacted, jobs]) await each.appendMany(aged(9, 8, 7));
+  await compacted.storeOffset('reader', 0);
   await leaveWaiting(jobs);
   assert.deepEqual(await daysIn(store), { reader: 8, deliver: 0 });
   await store.flush();

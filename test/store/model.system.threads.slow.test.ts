@@ -196,8 +196,8 @@ class Run {
   /** Stops `steps` steps into jobs. Stream `c` goes through key compaction, which keeps its keyless records. */
   async compact(steps: number, force: boolean): Promise<void> {
     const store = this.#store;
-    const table = this.#model.has('c') ? await store.stream('c') : undefined;
-    if (table?.config.cleanup === 'delete') await table.configure({ cleanup: 'compact' });
+    const compacted = this.#model.has('c') ? await store.stream('c') : undefined;
+    if (compacted?.config.cleanup === 'delete') await compacted.configure({ cleanup: 'compact' });
     const abort = new AbortController();
     let left = steps;
     const unwatch = watchSteps((trait) => {

@@ -132,10 +132,10 @@ test('limits and times change field by field, and null removes one or all', asyn
 
 test('opening refuses a cleanup that could remove records, unless the stream has never had one', async (t) => {
   const store = await openStore(t);
-  const table = { cleanup: 'compact', retention: { maxBytes: 9 } } as const;
+  const compacted = { cleanup: 'compact', retention: { maxBytes: 9 } } as const;
   for (const [ifNew, cleanup] of [
     [{ compression: 'lz4' }, 'compact'],
-    [table, 'delete'],
+    [compacted, 'delete'],
   ] as const) {
     await store.stream(`empty-${cleanup}`, { ifNew });
     assert.equal((await store.stream(`empty-${cleanup}`, { cleanup })).config.cleanup, cleanup);

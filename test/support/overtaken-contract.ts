@@ -95,7 +95,7 @@ function dateMarkerContract(name: string, open: OpenCoordinator): void {
     assert.deepEqual(Object.fromEntries((await coordinator().trackedOffsets(streamId)).offsets), markerAt(4));
   });
 
-  test(`${name}: a spared table is never due by its size, but oversized whoever wrote it`, async (t) => {
+  test(`${name}: a spared compacted stream is never due by its size, but oversized whoever wrote it`, async (t) => {
     const coordinator = (await subjectOf(t, open)).coordinator();
     const ids: number[] = [];
     for (const cleanup of ['delete', 'compact'] as const) {

@@ -12,8 +12,8 @@ const IS_EMPTIED = `config ? 'deleteAfter'`;
 const DELETE_AFTER = `(config ->> 'deleteAfter')::bigint`;
 const MAX_AGE = `(config #>> '{retention,maxAge}')::bigint`;
 const MAX_BYTES = `(config #>> '{retention,maxBytes}')::bigint`;
-const IS_TABLE = `config ->> 'cleanup' = 'compact'`;
-const RUNS_MAX_BYTES = `CASE WHEN ${IS_TABLE} THEN NULL ELSE ${MAX_BYTES} END`;
+const IS_COMPACTED = `config ->> 'cleanup' = 'compact'`;
+const RUNS_MAX_BYTES = `CASE WHEN ${IS_COMPACTED} THEN NULL ELSE ${MAX_BYTES} END`;
 const IS_READABLE = 'run.stream_id = stream.stream_id AND end_offset > stream.first_offset';
 
 /**
@@ -91,7 +91,7 @@ export async function oversizedStreams(database: Database): Promise<OversizedStr
       ORDER BY end_offset, position LIMIT 1
     ) AS oldest JOIN ${objects} AS object ON object.number = object_number
     WHERE config ->> 'retention' <> '{}' AND stream.user_bytes > ${TRIM_ABOVE} * ${MAX_BYTES}
-      AND (generation > 0 OR ${IS_TABLE}) AND ${within('stream_id')}
+      AND (generation > 0 OR ${IS_COMPACTED}) AND ${within('stream_id')}
       AND stream.user_bytes - least(trimmed, ${ESTIMATE_MAX} * ${MAX_BYTES}) - record_bytes
         > ${TRIM_ABOVE} * ${MAX_BYTES}
     ORDER BY stream_id`;

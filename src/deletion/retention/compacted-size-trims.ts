@@ -1,6 +1,6 @@
 /**
- * Applies `retention.maxBytes` to tables, the streams with `cleanup: 'compact'`. The limit counts what key compaction
- * would leave, so a table is read backwards, whether or not compaction runs.
+ * Applies `retention.maxBytes` to compacted streams, those with `cleanup: 'compact'`. The limit counts what key
+ * compaction would leave, so a compacted stream is read backwards, whether or not compaction runs.
  */
 import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
@@ -14,14 +14,14 @@ import type { StreamDescription } from '../../record/stream-config.ts';
 import { LiveBytes } from './live-bytes.ts';
 import { excessEnd, type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
 
-/** How long replaced values may keep a table above its limit before the store warns. */
+/** How long replaced values may keep a compacted stream above its limit before the store warns. */
 const PATIENCE: number = 30 * 60_000;
 
 type Size = Pick<OversizedStream, 'maxBytes' | 'userBytes' | 'firstOffset'>;
 
 interface Look {
   readonly name: string;
-  /** The table is not read again while this stays, and its bytes lie between `userBytes` and `restsUpTo`. */
+  /** The stream is not read again while this stays, and its bytes lie between `userBytes` and `restsUpTo`. */
   readonly maxBytes: number;
   firstOffset: number;
   userBytes: number;
@@ -35,11 +35,11 @@ export class CompactedSizeTrims {
   readonly #clock: Clock;
   readonly #overfull: Set<number>;
   readonly #looks = new Map<number, Look>();
-  /** The tables whose last look found that they need key compaction. */
+  /** The compacted streams whose last look found that they need key compaction. */
   readonly #waiting = new Set<number>();
   readonly #slicer = new Slicer();
 
-  /** Keeps in `overfull` the ids of the tables that need key compaction to meet their limit. */
+  /** Keeps in `overfull` the ids of the compacted streams that need key compaction to meet their limit. */
   constructor(source: RecordSource, clock: Clock, overfull: Set<number>) {
     this.#source = source;
     this.#clock = clock;
@@ -51,7 +51,7 @@ export class CompactedSizeTrims {
     for (const streamId of this.#looks.keys()) if (!due.has(streamId)) this.forget(streamId);
   }
 
-  /** Whether the last look at the table still holds. Warns if it has waited too long for key compaction. */
+  /** Whether the last look at the stream still holds. Warns if it has waited too long for key compaction. */
   rests(streamId: number, { maxBytes, userBytes, firstOffset }: Size): boolean {
     const last = this.#looks.get(streamId);
     if (last === undefined) return false;
@@ -72,7 +72,7 @@ export class CompactedSizeTrims {
     return firstOffset === last.firstOffset && userBytes <= last.restsUpTo;
   }
 
-  /** Where the table is to start; `undefined` if it stays as it is. */
+  /** Where the stream is to start; `undefined` if it stays as it is. */
   async find(stream: StreamDescription): Promise<RetainedFrom | undefined> {
     const { streamId, name, config } = stream;
     const { maxBytes = Infinity } = config.retention;
@@ -94,7 +94,7 @@ export class CompactedSizeTrims {
     });
     remember(trim?.offset ?? firstOffset);
     if (live.needsCompaction) this.#waiting.add(streamId);
-    // Under `minLag`, each run that ripens would have the table copied.
+    // Under `minLag`, each run that ripens would have the stream copied.
     if (live.needsCompaction && config.keyCompaction?.minLag === undefined) this.#overfull.add(streamId);
     return trim;
   }

@@ -1,4 +1,4 @@
-/** Counts what key compaction would leave of a table's records, which come newest first. */
+/** Counts what key compaction would leave of a compacted stream's records, which come newest first. */
 import { MIB } from '../../limits/limits.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import { userBytesOf } from './size-trims.ts';
@@ -6,7 +6,7 @@ import { userBytesOf } from './size-trims.ts';
 /** Of the heap, for the keys of records that are not compacted yet. */
 const KEY_BYTES_MAX: number = 16 * MIB;
 const KEY_OVERHEAD_BYTES = 56;
-/** With this share of replaced values, a table is worth a key compaction. */
+/** With this share of replaced values, a compacted stream is worth a key compaction. */
 const REPLACED_SHARE = 0.2;
 
 export class LiveBytes {

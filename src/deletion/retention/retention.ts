@@ -52,8 +52,8 @@ export class Retention {
   readonly #parts: RetentionParts;
   readonly #sizeTrims: SizeTrims;
   readonly #compactedSizeTrims: CompactedSizeTrims;
-  /** Each look at a table holds keys in memory. */
-  readonly #tableTurns = new Turns();
+  /** Each look at a compacted stream holds keys in memory. */
+  readonly #compactedTurns = new Turns();
   readonly #clock: Clock;
   /** Of the streams that were looked at lately, the monotonic time of their next turn. */
   readonly #restsUntil = new Map<number, number>();
@@ -92,12 +92,12 @@ export class Retention {
 
   /**
    * Trims inside the runs of the streams whose turn it is, or of `all`, and deletes the emptied streams. With
-   * `onlyTables`, it reads no other table for its size.
+   * `onlyCompacted`, it reads no other compacted stream for its size.
    */
-  async pass(all: boolean, onlyTables?: ReadonlySet<number>, signal?: AbortSignal): Promise<unknown> {
+  async pass(all: boolean, onlyCompacted?: ReadonlySet<number>, signal?: AbortSignal): Promise<unknown> {
     this.#causes.clear();
     return this.#byAge(all)
-      .finally(() => this.#bySize(onlyTables))
+      .finally(() => this.#bySize(onlyCompacted))
       .finally(() => this.#deleteEmptied(signal));
   }
 
@@ -124,7 +124,7 @@ export class Retention {
     }
   }
 
-  async #bySize(onlyTables: ReadonlySet<number> | undefined): Promise<void> {
+  async #bySize(onlyCompacted: ReadonlySet<number> | undefined): Promise<void> {
     const due = new Map((await this.#sizeTrims.due()).map((stream) => [stream.streamId, stream]));
     const streamIds = new Set(due.keys());
     this.#compactedSizeTrims.keepOnly(streamIds);
@@ -141,12 +141,12 @@ export class Retention {
       await this.#trim(others, ({ streamId, config }, trimTo) =>
         this.#sizeTrims.find(required(due.get(streamId), 'it is due'), config).then(trimTo),
       );
-      const tables = streams.filter(
+      const compacted = streams.filter(
         ({ streamId, config }) =>
-          config.cleanup === 'compact' && 'maxBytes' in config.retention && onlyTables?.has(streamId) !== false,
+          config.cleanup === 'compact' && 'maxBytes' in config.retention && onlyCompacted?.has(streamId) !== false,
       );
-      await this.#trim(tables, (table, trimTo) =>
-        this.#tableTurns.take(() => this.#compactedSizeTrims.find(table)).then(trimTo),
+      await this.#trim(compacted, (stream, trimTo) =>
+        this.#compactedTurns.take(() => this.#compactedSizeTrims.find(stream)).then(trimTo),
       );
     });
   }

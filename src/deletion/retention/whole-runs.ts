@@ -15,7 +15,7 @@ const TRIM_WORK = 16;
 /** The first offset that a stream of `userBytes` keeps, as far as its oldest `runs` tell. Pure. */
 export function firstKept(front: FoundRuns, userBytes: number, config: StreamConfig, now: number): number {
   const { maxAge = Infinity } = config.retention;
-  // The limit of a table counts what key compaction would leave, which takes a read.
+  // The limit of a compacted stream counts what key compaction would leave, which takes a read.
   const maxBytes = config.cleanup === 'compact' ? Infinity : (config.retention.maxBytes ?? Infinity);
   let offset = front.firstOffset;
   if (maxAge === Infinity && maxBytes === Infinity) return offset;

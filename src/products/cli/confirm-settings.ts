@@ -116,17 +116,18 @@ async function firstOf(read: ReadRecords, from: ReadFrom): Promise<SeenRecord | 
 async function sizeLoss(settings: Limits, info: StreamInfo, read: ReadRecords): Promise<Loss | undefined> {
   const { cleanup, retention } = info.config;
   const { maxBytes = retention.maxBytes } = settings;
-  const isTable = (settings.cleanup ?? cleanup) === 'compact';
+  const isCompacted = (settings.cleanup ?? cleanup) === 'compact';
   if (typeof maxBytes !== 'number' || maxBytes > info.userBytes) return undefined;
   const isLower = maxBytes < (retention.maxBytes ?? Infinity);
-  // A table's limit does not count its replaced values and tombstones, but will once it is no table.
-  if (!isLower && (isTable || cleanup !== 'compact')) return undefined;
+  // A compacted stream's limit does not count its replaced values and tombstones, but will once it is no longer
+  // compacted.
+  if (!isLower && (isCompacted || cleanup !== 'compact')) return undefined;
   const keys = new Set<string>();
   let [kept, bytes, room] = [0, 0, maxBytes];
   for await (const { key, value, headers } of read({ from: 'last', reverse: true, limit: SEARCH_RECORDS_MAX })) {
     const headerBytes = headers.reduce((sum, [name, data]) => sum + textBytes(name) + (data?.length ?? 0), 0);
     const userBytes = (key?.length ?? 0) + (value?.length ?? 0) + headerBytes;
-    const isDead = isTable && key !== null && (keys.size === keys.add(digest(key)).size || value === null);
+    const isDead = isCompacted && key !== null && (keys.size === keys.add(digest(key)).size || value === null);
     [kept, bytes, room] = [kept + 1, bytes + userBytes, isDead ? room : room - userBytes];
     if (room <= 0 || bytes >= SEARCH_BYTES_MAX) break;
   }

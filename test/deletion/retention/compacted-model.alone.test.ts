@@ -1,4 +1,7 @@
-/** Random histories of a table whose live keys fit its limit, against a map, through the stream and through a feed. */
+/**
+ * Random histories of a compacted stream whose live keys fit its limit, against a map, through the stream and through a
+ * feed.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
@@ -36,7 +39,7 @@ async function sourcesOf(store: Store) {
   ] as const;
 }
 
-test('a table keeps its live keys, and a consumer has them all or is told of a gap', async (t) => {
+test('a compacted stream keeps its live keys, and a consumer has them all or is told of a gap', async (t) => {
   t.mock.method(process, 'emitWarning', () => undefined);
   let gaps = 0;
   await fc.assert(

@@ -129,27 +129,27 @@ test('the next process reads nothing of idle streams that were trimmed', async (
   assert.equal(reads.mock.callCount(), 0);
 });
 
-for (const [keys, idleTables] of [
+for (const [keys, idleCompacted] of [
   [70, 0],
   [20, 10],
 ] as const) {
-  test(`a table at ${keys}% of its limit keeps its keys while one is hot, beside ${idleTables} others`, async (t) => {
+  test(`a compacted stream at ${keys}% of its limit keeps its keys while one is hot, beside ${idleCompacted} others`, async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
     store.pauseCompaction();
     const rows = (count: number) => numbered(count, 'k').map((key) => ({ key, value: noise(1_000) }));
     const config = { cleanup: 'compact', retention: { maxBytes: 100_000 } } as const;
-    for (const name of numbered(idleTables, 'idle'))
+    for (const name of numbered(idleCompacted, 'idle'))
       await (await store.stream(name, { ifNew: config })).appendMany(rows(40));
-    const table = await store.stream('table', { ifNew: config });
-    await table.appendMany(rows(keys));
+    const compacted = await store.stream('table', { ifNew: config });
+    await compacted.appendMany(rows(keys));
     for (let turn = 0; turn < 40; turn += 1) {
       await store.flush();
       await host.pass(20 * MINUTE, 1);
       await store.compact();
-      await table.appendMany([1, 1, 1, 1].flatMap(rows));
+      await compacted.appendMany([1, 1, 1, 1].flatMap(rows));
     }
-    assert.equal(new Set((await collect(table.read())).map(({ key }) => String(key))).size, keys);
+    assert.equal(new Set((await collect(compacted.read())).map(({ key }) => String(key))).size, keys);
   });
 }
 
@@ -176,11 +176,11 @@ for (const name of ['maxAge', 'maxBytes']) {
 
 test('tombstones that wait for their expiry push no live key out', async (t) => {
   const store = await new SimulatedHost(t).open();
-  const table = await store.stream('table', { cleanup: 'compact' });
+  const compacted = await store.stream('table', { cleanup: 'compact' });
   const tombstones = records(40).map((key) => ({ key, value: null }));
-  await merge(store, [table], [{ key: 'live', value: 'value' }], tombstones);
-  await table.configure({ retention: { maxBytes: 1_000 } });
-  await flushOneMore(store, [table]);
+  await merge(store, [compacted], [{ key: 'live', value: 'value' }], tombstones);
+  await compacted.configure({ retention: { maxBytes: 1_000 } });
+  await flushOneMore(store, [compacted]);
   await store.compact();
-  assert.equal((await table.info()).firstOffset, 0);
+  assert.equal((await compacted.info()).firstOffset, 0);
 });

@@ -164,46 +164,48 @@ suite('a replaced record in a slot of many streams', () => {
     t: TestContext,
     config: StreamOptions,
     options?: OpenOptions,
-  ): Promise<Fleet & { table: Stream }> {
+  ): Promise<Fleet & { compacted: Stream }> {
     const made = await fleet(t, {}, options);
-    const table = await made.store.stream('table', { ifNew: { cleanup: 'compact', compression: 'none', ...config } });
-    for (const value of ['the secret', 'the successor']) await table.append(value, { key: 'k' });
+    const compacted = await made.store.stream('table', {
+      ifNew: { cleanup: 'compact', compression: 'none', ...config },
+    });
+    for (const value of ['the secret', 'the successor']) await compacted.append(value, { key: 'k' });
     await made.round();
-    return { ...made, table };
+    return { ...made, compacted };
   }
 
   test('is erased well within its deadline', async (t) => {
-    const { host, table, pass } = await replaced(t, { deletionDeadline: 200_000 });
+    const { host, compacted, pass } = await replaced(t, { deletionDeadline: 200_000 });
     assert.equal(await pass(10), NAMES.length + 2);
     await pass(29);
-    assert.equal((await table.info()).records, 1);
+    assert.equal((await compacted.info()).records, 1);
     await pass(100);
     assert.deepEqual([host.holds('the secret'), host.holds('the successor')], [false, true]);
   });
 
   test('is flushed soon if a backdated successor brings its deadline near', async (t) => {
-    const { host, table, pass } = await replaced(t, { deletionDeadline: DAY });
-    await table.append('late', { key: 'k', timestamp: host.time.now() - DAY });
+    const { host, compacted, pass } = await replaced(t, { deletionDeadline: DAY });
+    await compacted.append('late', { key: 'k', timestamp: host.time.now() - DAY });
     assert.equal(await pass(10), NAMES.length + 3);
   });
 
   test('goes as soon as short compaction settings say', async (t) => {
-    const { table, pass } = await replaced(
+    const { compacted, pass } = await replaced(
       t,
       {},
       { compaction: { minFirstGenerationAge: 0, maxFirstGenerationAge: 0, tombstoneRetention: 0 } },
     );
     await pass(30);
-    assert.equal((await table.info()).records, 1);
+    assert.equal((await compacted.info()).records, 1);
   });
 
   test('otherwise waits, but not for a forced compaction', async (t) => {
-    const { store, table, pass } = await replaced(t, {});
+    const { store, compacted, pass } = await replaced(t, {});
     assert.equal(await pass(20), 0);
     await store.compact();
-    assert.equal((await table.info()).runs, 0);
+    assert.equal((await compacted.info()).runs, 0);
     await store.compact({ force: true });
-    assert.equal((await table.info()).records, 1);
+    assert.equal((await compacted.info()).records, 1);
   });
 
   test('leaves the WAL within the deadline of its deleted stream', async (t) => {
