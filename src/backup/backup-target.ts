@@ -7,7 +7,7 @@ import { rethrowDenied } from '../errors/access-denied.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { describeDirectory, DirectoryObjectStore } from '../object/directory-object-store.ts';
 import type { ObjectStoreComponent, ObjectStoreDescriptor } from '../object/object-store.ts';
-import { makeParents, openFailure } from '../store/directory/birth.ts';
+import { makeParents, openFailure } from '../store/directory/creation.ts';
 import { copyMode } from '../base/copy-mode.ts';
 import { refuseInside } from '../store/directory/refuse-inside.ts';
 import { lockStore, type FencedLock } from '../store/directory/lock.ts';

@@ -34,7 +34,7 @@ import { copyMode } from '../base/copy-mode.ts';
 import { optionsFile } from '../store/directory/options-file.ts';
 import { forgetSessions } from '../store/directory/sessions.ts';
 import { settleWalFolder } from '../store/directory/wal-folder.ts';
-import { makeFolders, openFailure, prepareDirectory } from '../store/directory/birth.ts';
+import { makeFolders, openFailure, prepareDirectory } from '../store/directory/creation.ts';
 import { claimKey, claimPrefix, writeOwnerFile } from '../store/ownership/claim-format.ts';
 import { listClaims } from '../store/ownership/claim-objects.ts';
 import { locationOf } from '../store/ownership/claim-rules.ts';

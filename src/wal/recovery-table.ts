@@ -6,8 +6,8 @@
 /** What is known about a slot file before its blocks are read. */
 export interface FileFacts {
   readonly present: boolean;
-  /** Whether the store's birth was complete, so that every slot file once existed whole. */
-  readonly storeBorn: boolean;
+  /** Whether the store's creation was complete, so that every slot file once existed whole. */
+  readonly storeCreated: boolean;
   /** The header page is readable and its checksum holds. */
   readonly headerValid: boolean;
   readonly versionKnown: boolean;
@@ -25,7 +25,7 @@ export interface FileRow {
 }
 
 export const FILE_TABLE: readonly FileRow[] = [
-  { label: 'F1', when: (f) => !f.present && !f.storeBorn, then: 'create' },
+  { label: 'F1', when: (f) => !f.present && !f.storeCreated, then: 'create' },
   { label: 'F2', when: (f) => !f.present, then: 'damaged' },
   { label: 'F3', when: (f) => !f.headerValid, then: 'damaged' },
   { label: 'F4', when: (f) => !f.versionKnown, then: 'too-new' },

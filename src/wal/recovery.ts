@@ -224,7 +224,7 @@ function restoreHeader({ lane, storeId, geometry }: RecoveryInput, slotIndex: nu
 
 export const NOTHING_KNOWN: FileFacts = {
   present: false,
-  storeBorn: true,
+  storeCreated: true,
   headerValid: false,
   versionKnown: false,
   sameStore: false,
@@ -255,7 +255,7 @@ export function headerFacts(
   const header = readSlotHeader(new DataView(page.buffer, page.byteOffset, PAGE_BYTES));
   return {
     present: true,
-    storeBorn: true,
+    storeCreated: true,
     headerValid: isSoundHeader(page, xxh64),
     versionKnown: header.version <= SLOT_VERSION_GROWING,
     sameStore: bytesEqual(header.storeId, storeId),

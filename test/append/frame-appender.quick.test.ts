@@ -13,7 +13,7 @@ import { FrameAppender, type PublisherTag, type WritableStreamState } from '../.
 import { RingConsumer } from '../support/ring-consumer.ts';
 import { newStream } from '../support/stream-state.ts';
 
-const BIRTH = { slotSequence: 0, blockSequence: 0 };
+const LOG_START = { slotSequence: 0, blockSequence: 0 };
 const NOW = 1_700_000_000_000;
 
 let producer: RingProducer;
@@ -24,7 +24,7 @@ let appender: FrameAppender;
 function open(geometry: RingGeometry): void {
   const ring = allocateRing(geometry);
   const identity = { lane: 0, storeId: new Uint8Array(16) };
-  producer = new RingProducer(ring, geometry, identity, BIRTH, -1, new Doorbell(allocateDoorbell()), {
+  producer = new RingProducer(ring, geometry, identity, LOG_START, -1, new Doorbell(allocateDoorbell()), {
     closing: () => {
       appender.finish();
     },
@@ -32,7 +32,7 @@ function open(geometry: RingGeometry): void {
     sealed: () => undefined,
   });
   producer.words.reset(0);
-  consumer = new RingConsumer(ring, geometry, BIRTH);
+  consumer = new RingConsumer(ring, geometry, LOG_START);
   memtable = new Memtable(ring, producer.positions);
   appender = new FrameAppender(ring, producer, memtable);
 }

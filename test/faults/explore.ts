@@ -35,8 +35,8 @@ const TEARS_OF_STEP = 2 ** 14;
 /** Of those in which the same is found, the log is recovered again for one in so many, and one in so many goes on. */
 const TEARS_REPEATED = 200;
 const TEARS_CONTINUED = 50;
-/** The birth of a store hardly differs between workloads: one in so many is looked at. */
-const BIRTHS_PASSED = 8;
+/** The creation of a store hardly differs between workloads: one in so many is looked at. */
+const CREATIONS_PASSED = 8;
 /** One in so many recoveries loses power itself, at so many of its steps. */
 const RECOVERIES_INTERRUPTED = 500;
 /** The same of those after a kill, of which a step has one: what they read may not be on the disk yet. */
@@ -150,7 +150,7 @@ export async function explore(options: ExploreOptions): Promise<void> {
   let disk = new SimulatedDisk({ direct, now: () => time.now() });
   let worker = begin(disk, random.below(3) === 0 ? 4 : 2, new Oracle());
   await worker.open();
-  if (random.below(BIRTHS_PASSED) > 0) points = [];
+  if (random.below(CREATIONS_PASSED) > 0) points = [];
   for (const step of [...workload.steps, { do: 'crash', power: true, seed: 0 } as const]) {
     if (step.do !== 'crash') {
       await worker.step(step);

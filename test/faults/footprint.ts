@@ -108,10 +108,10 @@ export class Footprint implements DiskReads {
 
   constructor(nodes: Nodes) {
     this.#nodes = nodes;
-    // Before a store has its identity, its manifest and its log are those of a birth that is taken back.
-    const isBorn = filesIn(nodes, DIRECTORY).has('STORE');
-    this.#log = new Set(isBorn ? filesIn(nodes, LOG).values() : []);
-    this.#manifest = new Set(isBorn ? filesIn(nodes, MANIFEST).values() : []);
+    // Before a store has its identity, its manifest and its log are those of a creation that is taken back.
+    const isCreated = filesIn(nodes, DIRECTORY).has('STORE');
+    this.#log = new Set(isCreated ? filesIn(nodes, LOG).values() : []);
+    this.#manifest = new Set(isCreated ? filesIn(nodes, MANIFEST).values() : []);
     this.#manifestFolder = numberOf(nodes, MANIFEST);
     this.#sessionToken = filesIn(nodes, LOG).get(SESSION_TOKEN);
   }

@@ -266,9 +266,9 @@ export async function runSharedCase({ seed, steps, rings }: SharedCase): Promise
     unconfirmed: rate,
     shortBody: rate / 4,
   };
-  let born = 0;
+  let created = 0;
   const begin = async (): Promise<Client> => {
-    const client = new Client(`client${(born += 1)}`, world, book, rates);
+    const client = new Client(`client${(created += 1)}`, world, book, rates);
     await client.open();
     return client;
   };

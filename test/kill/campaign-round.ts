@@ -108,7 +108,7 @@ function checkRetained(again: ReadonlyMap<string, Content>, found: ReadonlyMap<s
 
 /** Now and then the next process wants another ring. */
 function walOptions({ random, workload, compression }: RoundOptions): WalOptions {
-  const another = random.below(workloadNamed(workload).births === true ? 2 : 5) === 0;
+  const another = random.below(workloadNamed(workload).creations === true ? 2 : 5) === 0;
   return { ...(another ? GEOMETRIES[random.below(GEOMETRIES.length)] : {}), flushInterval: 20, compression };
 }
 

@@ -15,8 +15,8 @@ import { compressionOf, WORKLOADS, workloadNamed } from './workloads.ts';
 
 /** A store is thrown away after so many at most, so that checking it stays quick. */
 const KILLS_PER_STORE = 15;
-/** A store whose births matter, after so many. */
-const KILLS_PER_BIRTH = 3;
+/** A store whose creations matter, after so many. */
+const KILLS_PER_CREATION = 3;
 
 export interface CampaignOptions {
   readonly seed: number;
@@ -116,7 +116,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignFig
     const expectation = new Expectation(workloadNamed(workload), transfers);
     const { records } = figures;
     const longest = every === undefined ? 1 + random.below(KILLS_PER_STORE) : KILLS_PER_STORE;
-    const rounds = killsPerStore ?? (workloadNamed(workload).births === true ? KILLS_PER_BIRTH : longest);
+    const rounds = killsPerStore ?? (workloadNamed(workload).creations === true ? KILLS_PER_CREATION : longest);
     for (let round = 0; round < rounds && !isDone(); round += 1) {
       const next = every === undefined ? undefined : sweeps.get(workload)?.next();
       const moment: Moment =

@@ -10,7 +10,7 @@ import { SEED } from '../support/seed.ts';
 const WITH_FEEDS = Object.keys(WORKLOADS).filter((name) => workloadNamed(name).feeds === true);
 /** The short form has the actors of the narrower workloads in `everything`. */
 const OTHERS = shortOrLong(
-  ['everything', 'lanes', 'births', 'no WAL', 'transfers', 'large transfers'],
+  ['everything', 'lanes', 'creations', 'no WAL', 'transfers', 'large transfers'],
   Object.keys(WORKLOADS).filter((name) => !WITH_FEEDS.includes(name)),
 );
 /** Two of each workload; `npm run test:kill` goes on for longer. */

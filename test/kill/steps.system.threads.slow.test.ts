@@ -26,7 +26,7 @@ type Work = (child: StoreProcess, dir: string, told: Told) => Promise<void>;
 const WAL = { ...SMALL_WAL, slots: 2 };
 
 const WORKS: Readonly<Record<string, Work>> = {
-  'the birth of a store and its first records': async (child, dir, told) => {
+  'the creation of a store and its first records': async (child, dir, told) => {
     await child.call('open', { dir, wal: WAL });
     await child.call('append', 'a', numbered(3));
     told.records = 3;
@@ -104,7 +104,7 @@ for (const [what, work] of Object.entries(WORKS)) {
     const steps = await killAtEach(t, work, async (folder) => {
       const store = await folder.open({ wal: WAL });
       const told = { ...NOTHING };
-      if (what.startsWith('the birth')) {
+      if (what.startsWith('the creation')) {
         await store.close();
         return told;
       }

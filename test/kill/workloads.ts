@@ -48,7 +48,7 @@ export interface Workload {
   /** How long a process works at most before it is killed, in milliseconds: merges need company. Default 250. */
   readonly work?: number;
   /** The first process of each store is killed early, and each process may want another ring. Default false. */
-  readonly births?: boolean;
+  readonly creations?: boolean;
   /** One transfer in so many is larger than a block. Default none. */
   readonly largeTransfers?: number;
   /** The ring has two slots of this size, whatever a process wants. Default: it varies. */
@@ -113,7 +113,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   settings: { shared: 2, actors: ['append', 'flush'], owned: { streams: 6, steps: ['append', 'configure'] } },
   'many streams': { shared: 200, actors: [...APPENDS, ...APPENDS, 'flush', 'compact'] },
   'a reader beside': { shared: 6, actors: [...APPENDS, 'publish', 'flush', 'compact'], reader: true },
-  births: { shared: 3, actors: ['append', 'flush'], births: true },
+  creations: { shared: 3, actors: ['append', 'flush'], creations: true },
   endless: {
     shared: 8,
     actors: ['append', 'append', 'group', 'group', 'publish', 'store-offsets', 'follow'],

@@ -18,7 +18,7 @@ import { RingConsumer } from '../support/ring-consumer.ts';
 const STORE_ID = Uint8Array.from({ length: 16 }, (_, index) => index);
 const SMALL = { slots: 2, slotBytes: 64 * KIB };
 const SMALL_MAX = blockPayloadMax(SMALL, BLOCK_HEADER_BYTES);
-const BIRTH = { slotSequence: 0, blockSequence: 0 };
+const LOG_START = { slotSequence: 0, blockSequence: 0 };
 
 interface Ring {
   readonly producer: RingProducer;
@@ -27,7 +27,7 @@ interface Ring {
   readonly closed: { nextBlock: number; logEnd: number }[];
 }
 
-function makeRing(geometry: RingGeometry = SMALL, start: LaneStart = BIRTH): Ring {
+function makeRing(geometry: RingGeometry = SMALL, start: LaneStart = LOG_START): Ring {
   const ring = allocateRing(geometry);
   const sealed: SealedSlot[] = [];
   const closed: { nextBlock: number; logEnd: number }[] = [];
@@ -174,18 +174,26 @@ describe('a ring producer', () => {
   it('says before a block closes that it closes, so that the last frame can be completed', () => {
     const ring = allocateRing(SMALL);
     const doorbell = new Doorbell(allocateDoorbell());
-    const producer: RingProducer = new RingProducer(ring, SMALL, { lane: 0, storeId: STORE_ID }, BIRTH, -1, doorbell, {
-      closing: () => {
-        producer.advance(at + 16);
+    const producer: RingProducer = new RingProducer(
+      ring,
+      SMALL,
+      { lane: 0, storeId: STORE_ID },
+      LOG_START,
+      -1,
+      doorbell,
+      {
+        closing: () => {
+          producer.advance(at + 16);
+        },
+        closed: () => undefined,
+        sealed: () => undefined,
       },
-      closed: () => undefined,
-      sealed: () => undefined,
-    });
+    );
     producer.words.reset(0);
     const at = producer.reserve(16);
     producer.advance(at + 8);
     producer.closeBlock();
-    assert.equal(new RingConsumer(ring, SMALL, BIRTH).take()?.payload.length, 16);
+    assert.equal(new RingConsumer(ring, SMALL, LOG_START).take()?.payload.length, 16);
   });
 
   it('does not let anybody take space that was not reserved', () => {
@@ -329,7 +337,7 @@ class Model {
 
 describe('a ring as a queue of blocks', () => {
   for (const start of [
-    BIRTH,
+    LOG_START,
     { slotSequence: 2 ** 14 - 3, blockSequence: 2 ** 32 - 10 },
     { slotSequence: 2 ** 20, blockSequence: 2 ** 31 - 10 },
   ]) {

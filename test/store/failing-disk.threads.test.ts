@@ -57,7 +57,7 @@ async function stepsOf(disk: SimulatedDisk, only?: DiskOperation): Promise<DiskS
   return steps;
 }
 
-test('a birth that is killed, and then killed again while its remains are cleared, can be opened', async () => {
+test('a creation that is killed, and then killed again while its remains are cleared, can be opened', async () => {
   const everything = survivingPages(() => true);
   for (const [index, first] of (await stepsOf(new SimulatedDisk())).entries()) {
     const again = await stepsOf(SimulatedDisk.afterPowerLoss(first, everything), 'remove');
@@ -70,7 +70,7 @@ test('a birth that is killed, and then killed again while its remains are cleare
   }
 });
 
-test('a birth that fails, and loses power while it is taken back, can be begun again', async () => {
+test('a creation that fails, and loses power while it is taken back, can be begun again', async () => {
   const disk = new SimulatedDisk();
   const steps: DiskSnapshot[] = [];
   disk.onStep = ({ operation }) => {

@@ -1,4 +1,4 @@
-/** A disk that is full, at birth and later, and directories that may not be written. */
+/** A disk that is full, at creation and later, and directories that may not be written. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, mkdirSync } from 'node:fs';

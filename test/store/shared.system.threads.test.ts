@@ -223,8 +223,8 @@ if ('missing' in postgres) {
       assert.equal(await theirs.queryOffset('reader'), 2);
       await there.deleteStream('s');
       await assert.rejects(mine.append('late'), { code: 'ERR_MILLRACE_STREAM_NOT_FOUND' });
-      const born = await here.stream('s');
-      assert.equal(await born.append('again'), 0);
+      const created = await here.stream('s');
+      assert.equal(await created.append('again'), 0);
     });
 
     test('goes on by itself when the database has crashed and is back', async (t) => {

@@ -122,8 +122,8 @@ export class SteppedLane {
   /** Creates the slot files of a new lane, recovers, and opens the lane for writing. */
   static async open(fileSystem: FileSystem, settings: Partial<LaneSettings> = {}): Promise<SteppedLane> {
     const { geometry, lane } = { ...DEFAULTS, ...settings };
-    const born = fileSystem.listSync(DIRECTORY).some((name) => parseSlotFileName(name)?.lane === lane);
-    if (!born)
+    const isCreated = fileSystem.listSync(DIRECTORY).some((name) => parseSlotFileName(name)?.lane === lane);
+    if (!isCreated)
       await createSlotFiles(
         { fileSystem, directory: DIRECTORY, storeId: STORE_ID, lane },
         geometry,

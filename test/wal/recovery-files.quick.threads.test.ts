@@ -56,10 +56,10 @@ describe('a slot file', () => {
     lane.batch(1, 'a', 'b');
   });
 
-  it('F1: is created when the store was never born', async () => {
+  it('F1: is created when the store was never created', async () => {
     const row = decide(FILE_TABLE, {
       present: false,
-      storeBorn: false,
+      storeCreated: false,
       headerValid: false,
       versionKnown: false,
       sameStore: false,
@@ -74,7 +74,7 @@ describe('a slot file', () => {
     assert.deepEqual(recovered.slotGenerations, []);
   });
 
-  it('F2: is damaged when it is missing from a born store', async () => {
+  it('F2: is damaged when it is missing from a created store', async () => {
     disk.removeSync(slotPath(1));
     await rejectsWith('ERR_MILLRACE_WAL_CORRUPT', 'F2', 1);
   });
@@ -224,7 +224,7 @@ describe('a slot file', () => {
   });
 });
 
-describe('the birth of slot files', () => {
+describe('the creation of slot files', () => {
   before(loadChecksum);
   beforeEach(() => {
     disk = new SimulatedDisk({ directories: [DIRECTORY] });

@@ -15,7 +15,7 @@ import { retryIf } from '../../object/retry.ts';
 import { Lineage } from '../lineage.ts';
 import { nameOf } from '../target/catalogue.ts';
 import type { ReplicaSettings } from '../../store/config/replica-options.ts';
-import { openFailure } from '../../store/directory/birth.ts';
+import { openFailure } from '../../store/directory/creation.ts';
 import type { ReplicaStats } from '../../store/stats/stats.ts';
 import { Admission } from './admission.ts';
 import { Departure } from './departure.ts';

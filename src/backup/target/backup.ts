@@ -124,8 +124,8 @@ export async function takeBackup(
   const latest = numbers.length === 0 ? undefined : await chooseBackup(place, numbers.at(-1));
   if (catalogue.terms.length > 0 || latest?.point !== undefined)
     throw new MillraceError('ERR_MILLRACE_FOREIGN_FILE', 'the target holds a replica: back up into a separate target');
-  const unborn = options.discard?.find((each) => each >= number);
-  if (unborn !== undefined) throw invalid(`the target has never had a backup ${unborn}: discard only spared ones`);
+  const unknown = options.discard?.find((each) => each >= number);
+  if (unknown !== undefined) throw invalid(`the target has never had a backup ${unknown}: discard only spared ones`);
   const present = await findPresent(source, place, latest);
   const copied = { objects: 0, bytes: 0 };
   const { image, instant } = await copyInstant(source, place, runner, options, number, present, copied);

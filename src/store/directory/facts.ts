@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { NodeFileSystem } from '../../base/node-file-system.ts';
 import { loadChecksum } from '../../codec/checksum.ts';
-import { openFailure, refuseRestoring } from './birth.ts';
+import { openFailure, refuseRestoring } from './creation.ts';
 import { hasLog, readIdentity } from './identity.ts';
 
 /** Throws what `open` would if that cannot be told. */

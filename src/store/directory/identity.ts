@@ -1,6 +1,6 @@
 /**
- * The file `STORE`: which store a directory holds. It is written last when a store is born, so its presence says that
- * the manifest and every WAL file once existed whole.
+ * The file `STORE`: which store a directory holds. It is written last when a store is created, so its presence says
+ * that the manifest and every WAL file once existed whole.
  *
  * ```
  *   0 magic u32 "MRST"
@@ -27,17 +27,17 @@ const CHECKED_BYTES = 24;
 const LOG_AT = 6;
 const NO_LOG = 1;
 
-/** Whether the store was born: there is a `STORE`, intact or not. */
+/** Whether the store was created: there is a `STORE`, intact or not. */
 export function hasIdentity(fileSystem: FileSystem, directory: string): boolean {
   return fileSystem.statSync(join(directory, STORE_FILE)) !== undefined;
 }
 
-/** The id in `STORE`; `undefined` when the store was never born. Throws a coded error on damage. */
+/** The id in `STORE`; `undefined` when the store was never created. Throws a coded error on damage. */
 export function readIdentity(fileSystem: FileSystem, directory: string): Uint8Array | undefined {
   return readStoreFile(fileSystem, directory)?.slice(STORE_ID_AT, STORE_ID_AT + STORE_ID_BYTES);
 }
 
-/** Whether the store, which was born, was made with a WAL. */
+/** Whether the store, which was created, was made with a WAL. */
 export function hasLog(fileSystem: FileSystem, directory: string): boolean {
   const bytes = readStoreFile(fileSystem, directory);
   return bytes !== undefined && viewOf(bytes).getUint16(LOG_AT, true) !== NO_LOG;
@@ -69,7 +69,7 @@ function readStoreFile(fileSystem: FileSystem, directory: string): Uint8Array | 
   return bytes;
 }
 
-/** Writes `STORE` whole and durably: the birth of the store is complete. */
+/** Writes `STORE` whole and durably: the creation of the store is complete. */
 export function writeIdentity(
   fileSystem: FileSystem,
   directory: string,

@@ -1,6 +1,6 @@
 /**
- * Without `STORE`, a directory holds what a birth left that was cut short, and opening clears it. A store whose `STORE`
- * was lost looks alike, and must not be cleared: what it holds tells the two apart.
+ * Without `STORE`, a directory holds what a creation left that was cut short, and opening clears it. A store whose
+ * `STORE` was lost looks alike, and must not be cleared: what it holds tells the two apart.
  */
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
@@ -24,12 +24,14 @@ import { hasIdentity, STORE_FILE } from './identity.ts';
 import type { StorePaths } from './paths.ts';
 import { LOST_AND_FOUND } from '../../base/volume.ts';
 
-/** A birth that fails closes its manifest: a second block without an event follows the first. Any event takes more. */
-const BIRTH_LOG_BYTES_MAX: number = 2 * EMPTY_LOG_BYTES;
+/**
+ * A creation that fails closes its manifest: a second block without an event follows the first. Any event takes more.
+ */
+const NEW_LOG_BYTES_MAX: number = 2 * EMPTY_LOG_BYTES;
 
 /**
- * Throws `ERR_MILLRACE_MANIFEST_CORRUPT` when there is no `STORE` and something in the directory that no birth leaves.
- * Under the lock: another process's birth may be complete a moment later.
+ * Throws `ERR_MILLRACE_MANIFEST_CORRUPT` when there is no `STORE` and something in the directory that no creation
+ * leaves. Under the lock: another process's creation may be complete a moment later.
  */
 export async function refuseLostIdentity(
   { fileSystem, clock }: { readonly fileSystem: FileSystem; readonly clock: Clock },
@@ -49,7 +51,7 @@ export async function refuseLostIdentity(
   );
 }
 
-/** An object; a birth writes none. */
+/** An object; a creation writes none. */
 function objectBelow(fileSystem: FileSystem, folder: string): string | undefined {
   if (fileSystem.statSync(folder) === undefined) return undefined;
   for (const name of fileSystem.listSync(folder)) {
@@ -63,7 +65,7 @@ function objectBelow(fileSystem: FileSystem, folder: string): string | undefined
   return undefined;
 }
 
-/** A slot file that was written to: every slot generation begins at the same place, which is zeros at birth. */
+/** A slot file that was written to: every slot generation begins at the same place, which is zeros at creation. */
 function writtenSlot(fileSystem: FileSystem, folder: string): string | undefined {
   if (fileSystem.statSync(folder) === undefined) return undefined;
   const page = new Uint8Array(PAGE_BYTES);
@@ -76,7 +78,7 @@ function writtenSlot(fileSystem: FileSystem, folder: string): string | undefined
   return undefined;
 }
 
-/** A manifest that knows of a stream or an object, or cannot be read: one at birth is whole, and empty. */
+/** A manifest that knows of a stream or an object, or cannot be read: one at creation is whole, and empty. */
 async function manifestInUse(fileSystem: FileSystem, clock: Clock, directory: string): Promise<string | undefined> {
   const path = join(directory, CURRENT_NAME);
   if (fileSystem.statSync(path) === undefined) return manifestWithoutCurrent(fileSystem, directory);
@@ -100,7 +102,7 @@ function manifestWithoutCurrent(fileSystem: FileSystem, directory: string): stri
     const parsed = parseManifestFileName(name);
     if (parsed === undefined) continue;
     const size = fileSystem.statSync(path)?.size ?? 0;
-    if (parsed.fileNumber > 1 || (parsed.kind === 'log' && size > BIRTH_LOG_BYTES_MAX)) return path;
+    if (parsed.fileNumber > 1 || (parsed.kind === 'log' && size > NEW_LOG_BYTES_MAX)) return path;
   }
   return undefined;
 }

@@ -45,7 +45,7 @@ export const SESSION_TOKEN = 'lane-000.clean.tmp';
 /** Says that a restore into the directory is under way, or was cut short. */
 export const RESTORE_MARKER = 'RESTORING';
 
-/** Names that a store, or its unfinished birth, may have in its directory. */
+/** Names that a store, or its unfinished creation, may have in its directory. */
 export const STORE_NAMES: ReadonlySet<string> = new Set([
   STORE_FILE,
   STORE_FILE + TEMPORARY_SUFFIX,

@@ -19,7 +19,7 @@ import type { JobPool, StoreEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import { keepsDumps, type Settings } from '../config/options.ts';
 import { StoreMemory } from '../config/store-memory.ts';
-import { prepareDirectory } from '../directory/birth.ts';
+import { prepareDirectory } from '../directory/creation.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { ClockTrust } from '../../deletion/retention/clock-trust.ts';

@@ -7,7 +7,7 @@ import type { ObjectStore, ObjectStoreDescriptor } from '../../object/object-sto
 import { DIRECTORY_MODULE } from '../../object/own-modules.ts';
 import { type StoreEnvironment, systemEnvironment } from '../config/environment.ts';
 import type { Settings } from '../config/options.ts';
-import { openFailure } from '../directory/birth.ts';
+import { openFailure } from '../directory/creation.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { isBlank, refuseForeignSegments } from '../ownership/foreign-segments.ts';
 import { GuardedObjectStore } from '../ownership/guarded-objects.ts';

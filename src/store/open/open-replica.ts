@@ -6,7 +6,7 @@ import type { Closer } from '../closing.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import type { Settings } from '../config/options.ts';
-import { openFailure } from '../directory/birth.ts';
+import { openFailure } from '../directory/creation.ts';
 import type { LocalParts } from '../parts.ts';
 import { bystanderOf } from '../../backup/replica/bystander.ts';
 import { LEAVE_PATIENCE } from '../../backup/replica/departure.ts';

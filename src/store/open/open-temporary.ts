@@ -7,7 +7,7 @@ import { unsyncedPlatform } from '../../base/platform.ts';
 import { removeTreeSync } from '../../base/remove.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
-import { openFailure } from '../directory/birth.ts';
+import { openFailure } from '../directory/creation.ts';
 
 /** At the exit, a worker may add a file to a folder that has just been emptied. */
 const REMOVAL_ATTEMPTS = 5;

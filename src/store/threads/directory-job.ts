@@ -8,7 +8,7 @@ import type { ObjectEntry, ObjectStore, ObjectStoreDescriptor } from '../../obje
 import { writeObject } from '../../object/write-object.ts';
 import { copyMode } from '../../base/copy-mode.ts';
 import { refuseInside } from '../directory/refuse-inside.ts';
-import { makeParents, openFailure } from '../directory/birth.ts';
+import { makeParents, openFailure } from '../directory/creation.ts';
 
 export interface DirectoryCalls {
   readonly prepare: (mayCreate: boolean, store: string) => Promise<{ isMountPoint: boolean }>;

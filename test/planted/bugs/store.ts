@@ -25,7 +25,7 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     replacement: `    await createEmptyLane`,
     breaks: 'opening works without help, whenever a process is killed',
     caughtBy: test(
-      'store/producers/lane-birth',
+      'store/producers/lane-creation',
       'a crash between the files of a lane leaves a store that opens, also when the lane is an old one',
     ),
   },

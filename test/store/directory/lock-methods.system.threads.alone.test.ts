@@ -95,7 +95,7 @@ for (const lock of [lockByFlock, lockBySocket]) {
     renameSync(dir, `${dir}.moved`);
     mkdirSync(dir);
     const current = await lock(dir);
-    await moved?.release('unborn');
+    await moved?.release('uncreated');
     assert.ok(current?.fence.holdsLock);
     await current.release();
   });

@@ -55,8 +55,8 @@ test('a loser who made the directory leaves what the winner has put there by the
   // Stands for the winner: it comes between the making of the directory and the lock, and keeps the lock.
   const programs = join(folder.parent, 'programs');
   mkdirSync(programs);
-  const birth = `cd '${folder.dir}' && mkdir manifest wal objects && touch manifest/CURRENT wal/0.wal`;
-  writeFileSync(join(programs, 'flock'), `#!/bin/sh\n${birth}\nexit 1\n`, { mode: 0o755 });
+  const creation = `cd '${folder.dir}' && mkdir manifest wal objects && touch manifest/CURRENT wal/0.wal`;
+  writeFileSync(join(programs, 'flock'), `#!/bin/sh\n${creation}\nexit 1\n`, { mode: 0o755 });
   const environment = { PATH: `${programs}${delimiter}${process.env['PATH'] ?? ''}` };
   const loser = await StoreProcess.start(t, { environment });
   await assert.rejects(loser.call('open', { dir: folder.dir, wal: SMALL_WAL }), { code: 'ERR_MILLRACE_LOCKED' });

@@ -18,7 +18,7 @@ import {
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type ErrorCode, open, type OpenOptions } from '../../../src/index.ts';
-import { openFailure } from '../../../src/store/directory/birth.ts';
+import { openFailure } from '../../../src/store/directory/creation.ts';
 import { xxh64 } from '../../../src/codec/checksum.ts';
 import { coded, collect, listing, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
@@ -109,7 +109,7 @@ test('other files beside a store do not keep it from opening, and stay', async (
   assert.equal(readFileSync(folder.path('wal', 'notes.txt'), 'utf8'), 'mine');
 });
 
-test('a birth that was cut short at any step is begun anew', async (t) => {
+test('a creation that was cut short at any step is begun anew', async (t) => {
   const folder = new StoreFolder(t);
   await (await folder.open()).close();
   const complete = join(folder.parent, 'complete');

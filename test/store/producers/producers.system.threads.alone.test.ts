@@ -307,9 +307,9 @@ suite('producers in other threads', () => {
   test('a lane whose making was cut short is completed, one that lost a file is not', async () => {
     const path = directory();
     const slot = join(path, 'wal', 'lane-001-slot-001.wal');
-    const born = await openSmall(path);
-    await born.producer();
-    await born.close();
+    const created = await openSmall(path);
+    await created.producer();
+    await created.close();
     rmSync(slot);
     const store = await openSmall(path);
     const producer = await attachProducer(await store.producer());

@@ -188,7 +188,7 @@ test('appends that wait for room are refused as well when the disk fails', { ski
   assert.equal((await child.call('values', 'b')).length, acknowledged);
 });
 
-const BIRTH_FAULTS: readonly FaultRule[] = [
+const CREATION_FAULTS: readonly FaultRule[] = [
   { operation: 'write', path: '-slot-', action: 'ENOSPC' },
   { operation: 'write', path: '-slot-', first: 2, action: 'EIO' },
   { operation: 'sync', path: '-slot-', action: 'EIO' },
@@ -204,12 +204,12 @@ const BIRTH_FAULTS: readonly FaultRule[] = [
   { operation: 'open', path: '/manifest/', action: 'EACCES' },
 ];
 
-test('a birth that fails at any step says why and leaves nothing behind', { skip }, async (t) => {
+test('a creation that fails at any step says why and leaves nothing behind', { skip }, async (t) => {
   const folder = new StoreFolder(t, THREADS_IF_LONG);
   const faults = new Faults(folder.dir, folder.parent);
   const child = await StoreProcess.start(t, { environment: faults.environment });
   const descriptors = await child.call('descriptors');
-  for (const rule of BIRTH_FAULTS) {
+  for (const rule of CREATION_FAULTS) {
     faults.arm(rule);
     const options = { dir: folder.dir, wal: SMALL_WAL };
     await assert.rejects(child.call('open', options), { code: /^ERR_MILLRACE_/ }, JSON.stringify(rule));

@@ -1,4 +1,4 @@
-/** From a path to a directory that holds a store: made, checked, and cleared of an unfinished birth. */
+/** From a path to a directory that holds a store: made, checked, and cleared of an unfinished creation. */
 import { dirname, join, resolve, sep } from 'node:path';
 import { isError } from '../../base/any-error.ts';
 import { isShortage, shortageError } from '../../base/descriptors.ts';
@@ -47,8 +47,8 @@ export function makeParents(fileSystem: FileSystem, path: string, made: string[]
   fileSystem.syncDirectorySync(dirname(path), 'outside');
 }
 
-/** Takes back a birth that failed, under the lock: what was there before is all that is left. Never throws. */
-export function undoBirth(fileSystem: FileSystem, paths: StorePaths): void {
+/** Takes back a creation that failed, under the lock: what was there before is all that is left. Never throws. */
+export function undoCreation(fileSystem: FileSystem, paths: StorePaths): void {
   try {
     for (const folder of [paths.manifest, paths.wal, paths.objects]) {
       if (fileSystem.statSync(folder)?.kind !== 'directory') continue;
@@ -57,7 +57,7 @@ export function undoBirth(fileSystem: FileSystem, paths: StorePaths): void {
     }
     for (const name of [SESSIONS_FILE, STORE_FILE + TEMPORARY_SUFFIX]) fileSystem.removeSync(join(paths.root, name));
   } catch {
-    // What stays is an unfinished birth, which the next `open` clears.
+    // What stays is an unfinished creation, which the next `open` clears.
   }
 }
 
@@ -80,7 +80,7 @@ export function refuseRestoring(fileSystem: FileSystem, root: string): void {
   throw unusable(root, 'a restore into it was interrupted: run it again');
 }
 
-/** The store's id; `undefined` when the directory is empty or a birth in it was cut short. */
+/** The store's id; `undefined` when the directory is empty or a creation in it was cut short. */
 export function findStore(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undefined {
   const storeId = readIdentity(fileSystem, paths.root);
   if (storeId !== undefined) {
@@ -100,7 +100,7 @@ export function findStore(fileSystem: FileSystem, paths: StorePaths): Uint8Array
   return undefined;
 }
 
-/** A store that was born has a manifest: without it all records would pass for garbage. */
+/** A store that was created has a manifest: without it all records would pass for garbage. */
 export function checkManifest(fileSystem: FileSystem, paths: StorePaths): void {
   const path = join(paths.manifest, CURRENT_NAME);
   if (fileSystem.statSync(path) !== undefined) return;
@@ -110,7 +110,7 @@ export function checkManifest(fileSystem: FileSystem, paths: StorePaths): void {
 }
 
 /**
- * Makes the folders of a new store, empty: a birth that was cut short may have left files in them. Their names are
+ * Makes the folders of a new store, empty: a creation that was cut short may have left files in them. Their names are
  * durable once the caller has synced the root.
  */
 export function makeFolders(fileSystem: FileSystem, paths: StorePaths): void {
@@ -134,7 +134,7 @@ export function settleNames(fileSystem: FileSystem, paths: StorePaths): void {
   if (fileSystem.statSync(paths.wal)?.kind === 'directory') fileSystem.syncDirectorySync(paths.wal);
 }
 
-/** The same of the directories on the way to a store that is born: nobody else will look after them. */
+/** The same of the directories on the way to a store that is being created: nobody else will look after them. */
 function syncParents(fileSystem: FileSystem, root: string): void {
   for (let path = root; path !== dirname(path); path = dirname(path)) {
     try {
