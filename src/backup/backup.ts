@@ -200,7 +200,7 @@ export async function verifyChecked(
   return unlessAborted(options.signal, () =>
     withTarget(target, 'read', async (place) => {
       const { head, state, objects: segments } = await readPoint(place, { backup });
-      // For its warning: a damaged note costs no record.
+      // For its warning: a corrupt note costs no record.
       await notedOptions(place.objects);
       const { objects } = factsOf(state);
       return verifyObjects(segments, head.storeId, objects, {

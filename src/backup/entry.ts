@@ -21,7 +21,7 @@ export async function backups(target: BackupTarget): Promise<BackupDescription[]
 }
 
 /**
- * Checks a backup, by default the latest: its state, and every byte of every segment. Damage is in the report;
+ * Checks a backup, by default the latest: its state, and every byte of every segment. Corruption is in the report;
  * `ERR_MILLRACE_BACKUP_NOT_FOUND`.
  */
 export async function verifyBackup(

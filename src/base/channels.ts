@@ -78,7 +78,7 @@ export interface RecoveryMessage {
   readonly records: number;
   /** Blocks that held them. */
   readonly blocks: number;
-  /** Damaged places that were passed over: 0 unless the store was opened to salvage it. */
+  /** Corrupt places that were passed over: 0 unless the store was opened to salvage it. */
   readonly damages: number;
 }
 

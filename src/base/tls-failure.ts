@@ -1,4 +1,4 @@
-/** Failures of a TLS handshake that no retry cures. Resets, timeouts and damaged records are not among them. */
+/** Failures of a TLS handshake that no retry cures. Resets, timeouts and corrupt records are not among them. */
 
 export type TlsFailure =
   /** No trusted authority signed the certificate. */

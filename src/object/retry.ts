@@ -42,7 +42,7 @@ export const systemRetryEnvironment: RetryEnvironment = {
   },
 };
 
-/** Whether the same call may succeed later. Damage and refusals are final. */
+/** Whether the same call may succeed later. Corruption and refusals are final. */
 export function isRetryable(error: unknown): boolean {
   return isMillraceError(error) && error.retryable;
 }

@@ -198,9 +198,9 @@ export class Fetcher {
     try {
       return needsIndex(part, this.place) ? await this.index(part.run) : undefined;
     } catch (error) {
-      // A damaged footer must not cost the records of a run that can be read whole.
-      const isDamage = isMillraceError(error) && !error.retryable && error.code !== 'ERR_MILLRACE_OBJECT_NOT_FOUND';
-      if (isDamage && isSmall(part.run, 'bucket')) return undefined;
+      // A corrupt footer must not cost the records of a run that can be read whole.
+      const isCorruption = isMillraceError(error) && !error.retryable && error.code !== 'ERR_MILLRACE_OBJECT_NOT_FOUND';
+      if (isCorruption && isSmall(part.run, 'bucket')) return undefined;
       throw error;
     }
   }
@@ -257,7 +257,7 @@ export class Fetcher {
     return { size, read: (position, length, into) => this.#objects.read(objectKey, position, length, undefined, into) };
   }
 
-  /** Chunks of another object look damaged. Its header tells whether the whole object is another store's. */
+  /** Chunks of another object look corrupt. Its header tells whether the whole object is another store's. */
   async #explained(error: unknown, { objectKey }: FoundRun): Promise<unknown> {
     if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return error;
     try {

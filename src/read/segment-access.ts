@@ -107,7 +107,7 @@ export class SegmentAccess extends Fetcher {
         return [...(await this.chunks(run, wholeSpan(run)))].at(run.trackingSnapshot ? 0 : -1) as StoredChunk;
       }
     } catch (error) {
-      // Damage to the run's records must not cost its tracking, which the footer finds without them.
+      // Corruption of the run's records must not cost its tracking, which the footer finds without them.
       if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) throw error;
     }
     const { reader, first, end } = await this.index(run);

@@ -28,7 +28,7 @@ export function frameContent(entries: readonly TrackingEntry[]): Uint8Array {
 }
 
 /**
- * What the frame says about tracking, in order; nothing for a frame without tracking or with damaged tracking. A
+ * What the frame says about tracking, in order; nothing for a frame without tracking or with corrupt tracking. A
  * truncation says that the stream was truncated.
  */
 export function trackingIn(view: DataView, at: number, header: FrameHeader): TrackingEntry[] {

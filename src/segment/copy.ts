@@ -1,6 +1,6 @@
 /**
- * Copies a segment, holding every byte against its checksums on the way, so that damage is never copied. The copy may
- * be given to another store: chunks carry no store id, only the header and the footer do.
+ * Copies a segment, holding every byte against its checksums on the way, so that corruption is never copied. The copy
+ * may be given to another store: chunks carry no store id, only the header and the footer do.
  */
 import { viewOf } from '../base/bytes.ts';
 import { xxh64 } from '../codec/checksum.ts';

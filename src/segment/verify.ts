@@ -1,6 +1,6 @@
 /**
- * Reads a whole segment and holds every byte against what it must be. Goes on behind damage, so that one report names
- * all of it; memory stays bounded.
+ * Reads a whole segment and holds every byte against what it must be. Goes on behind corruption, so that one report
+ * names all of it; memory stays bounded.
  */
 import { viewOf } from '../base/bytes.ts';
 import { Slicer } from '../base/slices.ts';
@@ -32,7 +32,7 @@ export interface SegmentReport {
 const PROBLEMS_MAX = 1000;
 
 /**
- * Checks a segment. Rejects only when it cannot be read at all; damage is in the report. The records of the streams
+ * Checks a segment. Rejects only when it cannot be read at all; corruption is in the report. The records of the streams
  * `uncounted` are checked too.
  */
 export async function verifySegment(
@@ -83,7 +83,7 @@ class Verification {
     }
   }
 
-  /** Runs `check` and keeps the damage it finds. Returns whether it found none. */
+  /** Runs `check` and keeps the corruption it finds. Returns whether it found none. */
   async attempt(check: () => Promise<unknown>): Promise<boolean> {
     try {
       await check();
@@ -98,9 +98,9 @@ class Verification {
   async #checkPadding(reader: SegmentReader): Promise<void> {
     const { runsEnd, position } = reader.footer;
     const padding = await readRange(this.#source, reader.objectKey, runsEnd, position - runsEnd);
-    const damaged = padding.findIndex((byte) => byte !== 0);
-    if (damaged < 0) return;
-    throw segmentCorrupt(reader.objectKey, runsEnd + damaged, `expected zeros up to the footer at ${position}`);
+    const corruptAt = padding.findIndex((byte) => byte !== 0);
+    if (corruptAt < 0) return;
+    throw segmentCorrupt(reader.objectKey, runsEnd + corruptAt, `expected zeros up to the footer at ${position}`);
   }
 
   async #checkRun(reader: SegmentReader, run: FooterRun): Promise<void> {
@@ -121,7 +121,7 @@ class Verification {
         }
       });
       whole &&= passed;
-      // The index knows where the chunk behind a damaged one begins.
+      // The index knows where the chunk behind a corrupt one begins.
       if (!passed) index += 1;
     }
     if (!whole) return;

@@ -180,7 +180,7 @@ function reading(store: () => ObjectStore, { test }: TestFunctions): void {
     assert.equal((await store().read('late', 0, 9)).length, 9);
   });
 
-  test('a range that passes the end is damage, never a short answer', async () => {
+  test('a range that passes the end is corruption, never a short answer', async () => {
     await putObject(store(), 'short', patternBytes(100));
     const refused = (position: number, length: number) =>
       assert.rejects(store().read('short', position, length), withCode('ERR_MILLRACE_SEGMENT_CORRUPT'));

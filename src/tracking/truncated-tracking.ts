@@ -57,7 +57,7 @@ export async function snapshotsOfTruncations(
 }
 
 /**
- * Damaged tracking must not keep the other streams from being opened. It is announced: the flush that follows shortens
+ * Corrupt tracking must not keep the other streams from being opened. It is announced: the flush that follows shortens
  * the run that holds it.
  */
 async function load(

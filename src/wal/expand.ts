@@ -24,11 +24,11 @@ export function walkBlock(
 ): void {
   const { payloadBytes, stored } = block;
   const from = block.position + BLOCK_HEADER_BYTES;
-  const damaged = (problem: string, at: number): MillraceError =>
+  const corrupt = (problem: string, at: number): MillraceError =>
     new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${problem} at ${from + at}, in a block with a valid checksum`);
   const frames = stored === undefined ? image.subarray(from, from + payloadBytes) : new Uint8Array(payloadBytes);
-  if (stored !== undefined && !expandPieces(image.subarray(stored.position), frames)) throw damaged(MALFORMED, 0);
-  walkFrames(viewOf(frames), 0, payloadBytes, damaged, (header, at) => {
+  if (stored !== undefined && !expandPieces(image.subarray(stored.position), frames)) throw corrupt(MALFORMED, 0);
+  walkFrames(viewOf(frames), 0, payloadBytes, corrupt, (header, at) => {
     visit(header, from + at);
   });
 }

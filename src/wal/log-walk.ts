@@ -14,8 +14,8 @@ export interface SlotGeneration {
   readonly blocks: readonly FoundBlock[];
 }
 
-/** A place where the log is damaged: acknowledged blocks are missing there. */
-export interface Damage {
+/** A place where the log is corrupt: acknowledged blocks are missing there. */
+export interface Corruption {
   readonly label: string;
   readonly slotSequence: number;
   readonly position: number;
@@ -23,14 +23,14 @@ export interface Damage {
   readonly blockSequence: number;
   /** Sequence of the intact block that the log goes on with. */
   readonly resumesWith: number;
-  /** End of the damaged bytes in the slot; `undefined` when they reach to its end. */
+  /** End of the corrupt bytes in the slot; `undefined` when they reach to its end. */
   readonly resumesAt: number | undefined;
 }
 
 export interface LogWalk {
   /** The blocks of the log, in order. */
   readonly blocks: readonly FoundBlock[];
-  readonly damages: readonly Damage[];
+  readonly corruptions: readonly Corruption[];
   /** Label of the row that ended the log. */
   readonly endedBy: string;
 }
@@ -62,10 +62,12 @@ export function slotGenerationsOf(slots: readonly (readonly FoundBlock[])[], flu
   return slotGenerations.reverse();
 }
 
-/** Walks from block `firstBlock`. Behind a damage the walk goes on at the next intact block, for a salvage to use. */
+/**
+ * Walks from block `firstBlock`. Behind a corruption the walk goes on at the next intact block, for a salvage to use.
+ */
 export function* walkLog(slotGenerations: readonly SlotGeneration[], firstBlock: number): Sliced<LogWalk> {
   const blocks: FoundBlock[] = [];
-  const damages: Damage[] = [];
+  const corruptions: Corruption[] = [];
   let due = firstBlock;
   let endedBy = LOG_ENDS;
   const youngest = slotGenerations.findLastIndex((slotGeneration) => firstOf(slotGeneration) !== undefined);
@@ -88,18 +90,18 @@ export function* walkLog(slotGenerations: readonly SlotGeneration[], firstBlock:
         continue;
       }
       endedBy = row.label;
-      if (row.then !== 'damaged') break;
+      if (row.then !== 'corrupt') break;
       const { slotSequence } = slotGeneration;
       const intact = intactFrom(slotGeneration.blocks, position, due);
       const resumesWith = intact?.blockSequence ?? firstOf(next)?.blockSequence ?? due;
       const resumesAt = intact?.position;
-      damages.push({ label: row.label, slotSequence, position, blockSequence: due, resumesWith, resumesAt });
+      corruptions.push({ label: row.label, slotSequence, position, blockSequence: due, resumesWith, resumesAt });
       due = resumesWith;
       if (resumesAt === undefined) break;
       position = resumesAt;
     }
   }
-  return { blocks, damages, endedBy };
+  return { blocks, corruptions, endedBy };
 }
 
 interface Place {

@@ -16,7 +16,7 @@ export interface FileFacts {
   readonly placed: boolean;
 }
 
-export type FileDecision = 'use' | 'create' | 'damaged' | 'too-new' | 'foreign';
+export type FileDecision = 'use' | 'create' | 'corrupt' | 'too-new' | 'foreign';
 
 export interface FileRow {
   readonly label: string;
@@ -26,11 +26,11 @@ export interface FileRow {
 
 export const FILE_TABLE: readonly FileRow[] = [
   { label: 'F1', when: (f) => !f.present && !f.storeCreated, then: 'create' },
-  { label: 'F2', when: (f) => !f.present, then: 'damaged' },
-  { label: 'F3', when: (f) => !f.headerValid, then: 'damaged' },
+  { label: 'F2', when: (f) => !f.present, then: 'corrupt' },
+  { label: 'F3', when: (f) => !f.headerValid, then: 'corrupt' },
   { label: 'F4', when: (f) => !f.versionKnown, then: 'too-new' },
   { label: 'F5', when: (f) => !f.sameStore, then: 'foreign' },
-  { label: 'F6', when: (f) => !f.placed, then: 'damaged' },
+  { label: 'F6', when: (f) => !f.placed, then: 'corrupt' },
   { label: 'F7', when: () => true, then: 'use' },
 ];
 
@@ -49,7 +49,7 @@ export interface BlockFacts {
   readonly younger: 'none' | 'continues' | 'skips';
 }
 
-export type BlockDecision = 'accept' | 'damaged' | 'generation-ends' | 'log-ends';
+export type BlockDecision = 'accept' | 'corrupt' | 'generation-ends' | 'log-ends';
 
 export interface BlockRow {
   readonly label: string;
@@ -57,15 +57,15 @@ export interface BlockRow {
   readonly then: BlockDecision;
 }
 
-/** Label of the row that ends an undamaged log. */
+/** Label of the row that ends an intact log. */
 export const LOG_ENDS = 'B6';
 
 export const BLOCK_TABLE: readonly BlockRow[] = [
   { label: 'B1', when: (b) => b.valid, then: 'accept' },
-  { label: 'B2', when: (b) => b.laterHere, then: 'damaged' },
-  { label: 'B3', when: (b) => b.durableBehind, then: 'damaged' },
+  { label: 'B2', when: (b) => b.laterHere, then: 'corrupt' },
+  { label: 'B3', when: (b) => b.durableBehind, then: 'corrupt' },
   { label: 'B4', when: (b) => b.younger === 'continues', then: 'generation-ends' },
-  { label: 'B5', when: (b) => b.younger === 'skips', then: 'damaged' },
+  { label: 'B5', when: (b) => b.younger === 'skips', then: 'corrupt' },
   { label: LOG_ENDS, when: () => true, then: 'log-ends' },
 ];
 

@@ -19,7 +19,7 @@ import { FRAME_KIND } from '../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
 import { copyLastWrite, type LastWrite } from './last-write.ts';
-import { type Damage, slotGenerationsOf, type LogWalk, walkLog } from './log-walk.ts';
+import { type Corruption, slotGenerationsOf, type LogWalk, walkLog } from './log-walk.ts';
 import { RecoveredFrames } from './recovered-frames.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
@@ -34,7 +34,7 @@ const FILES_AT_ONCE = 4;
 /** The block of an atomic batch may fill a slot. */
 const FRAMES_AT_ONCE = 256;
 /**
- * So many power losses in a row may tear the first write of a slot generation; a header further away is damaged itself.
+ * So many power losses in a row may tear the first write of a slot generation; a header further away is corrupt itself.
  */
 const TORN_SLOT_GENERATIONS_MAX: number = 2 ** 20;
 
@@ -47,7 +47,7 @@ export interface RecoveryInput extends LanePlace {
   readonly stored: (streamId: number) => StreamPosition | undefined;
   /** Where the lane goes on, when its log was closed clean: only the files' headers are read then. */
   readonly clean?: LaneStart | undefined;
-  /** Skip damage and report it, instead of refusing to open. */
+  /** Skip corruption and report it, instead of refusing to open. */
   readonly salvage: boolean;
   /** Whether flushed blocks are read into the ring too, as in a salvage. Default false. */
   readonly readsAll?: boolean;
@@ -72,7 +72,7 @@ export interface RecoveryReport {
   /** Label of the row in the decision table that ended the log. */
   readonly endedBy: string;
   /** What a salvage skipped. */
-  readonly damages: readonly Damage[];
+  readonly damages: readonly Corruption[];
   /** Offsets of acknowledged records that a salvage had to give up. */
   readonly lost: readonly LostRange[];
   /** Truncations that a salvage had to give up. */
@@ -87,7 +87,7 @@ export interface RecoveredLane {
   /** Slot generations to flush, oldest first. */
   readonly slotGenerations: readonly SealedSlot[];
   readonly frames: RecoveredFrames;
-  /** Slot files that a salvage found missing or damaged: `rebuildSlotFiles` replaces them before the lane is opened. */
+  /** Slot files that a salvage found missing or corrupt: `rebuildSlotFiles` replaces them before the lane is opened. */
   readonly unusableFiles: readonly number[];
   readonly report: RecoveryReport;
 }
@@ -111,9 +111,9 @@ export function* recoverSlots(
     flushed.slotSequence,
   );
   const walk = yield* walkLog(slotGenerations, flushed.blockSequence + 1);
-  const [damage] = walk.damages;
-  if (damage !== undefined && !input.salvage) {
-    throw damageError(input, damage, wentRound(slots, flushed.slotSequence));
+  const [corruption] = walk.corruptions;
+  if (corruption !== undefined && !input.salvage) {
+    throw corruptionError(input, corruption, wentRound(slots, flushed.slotSequence));
   }
   const lastWrite = copyLastWrite(input.ring, geometry, walk.blocks);
   yield* expandBlocks(input, walk);
@@ -134,7 +134,7 @@ export function* recoverSlots(
       frames: frames.length,
       records: frames.records,
       endedBy: walk.endedBy,
-      damages: walk.damages,
+      damages: walk.corruptions,
       lost,
       lostTruncations,
     },
@@ -152,7 +152,8 @@ function nextSlotGeneration(
   oldest: SealedSlot | undefined,
   geometry: RingGeometry,
 ): number {
-  // While a slot generation waits for its flush, the ring ends one round behind it: what claims to lie there is damage.
+  // While a slot generation waits for its flush, the ring ends one round behind it: what claims to lie there is
+  // corruption.
   const most = oldest === undefined ? newest + TORN_SLOT_GENERATIONS_MAX : oldest.slotSequence + geometry.slots - 1;
   const torn = slots.flatMap(({ torn }) => torn).filter((slotSequence) => slotSequence <= most);
   return torn.reduce((last, slotSequence) => Math.max(last, slotSequence), newest) + 1;
@@ -195,7 +196,7 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   words.touch(slotIndex, input.salvage || input.readsAll === true ? image.length : PAGE_BYTES);
   const row = decide(FILE_TABLE, await readInto(input, path, stat, slotIndex, image, earlier));
   const usable = row.then === 'use';
-  if (!usable && !(row.then === 'damaged' && input.salvage)) throw fileError(path, row.label, row.then);
+  if (!usable && !(row.then === 'corrupt' && input.salvage)) throw fileError(path, row.label, row.then);
   if (!usable) restoreHeader(input, slotIndex, image);
   if (input.clean !== undefined) return { blocks: [], torn: [], usable };
   const isHere = (slotSequence: number): boolean => slotIndexOf(input.geometry, slotSequence) === slotIndex;
@@ -334,7 +335,7 @@ function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFr
   const view = new DataView(input.ring);
   const frames = new RecoveredFrames(input.ring);
   const due = new Map<number, StreamPosition>();
-  const salvage = new Salvage(input.ring, input, walk.damages);
+  const salvage = new Salvage(input.ring, input, walk.corruptions);
   const add = (header: FrameHeader, { slotSequence, blockSequence }: FoundBlock, at: number): void => {
     const { streamId, firstOffset, offsetSpan, kind } = header;
     const stored = input.stored(streamId);
@@ -410,9 +411,9 @@ function wentRound(slots: readonly LoadedSlot[], flushed: number): boolean {
   return slots.every(({ blocks }) => blocks.some(({ slotSequence }) => slotSequence > flushed));
 }
 
-function damageError(input: RecoveryInput, damage: Damage, roundIsFull: boolean): MillraceError {
-  const path = join(input.directory, slotFileName(input.lane, slotIndexOf(input.geometry, damage.slotSequence)));
-  const { position, blockSequence, label, resumesWith } = damage;
+function corruptionError(input: RecoveryInput, corruption: Corruption, roundIsFull: boolean): MillraceError {
+  const path = join(input.directory, slotFileName(input.lane, slotIndexOf(input.geometry, corruption.slotSequence)));
+  const { position, blockSequence, label, resumesWith } = corruption;
   return new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${path}: ${problem()}`, {
     details: { file: path, position, blockSequence, rule: label },
   });
@@ -430,7 +431,7 @@ function damageError(input: RecoveryInput, damage: Damage, roundIsFull: boolean)
   }
 }
 
-/** A frame that does not continue its stream, though nothing of the log is damaged, or not enough for a salvage. */
+/** A frame that does not continue its stream, though nothing of the log is corrupt, or not enough for a salvage. */
 function gapError(streamId: number, expected: number, found: number, blockSequence: number): MillraceError {
   const mismatch = found > expected ? 'is older than' : 'does not match';
   return new MillraceError(
@@ -452,7 +453,7 @@ function frameError(input: RecoveryInput, block: FoundBlock, problem: string, at
 export function fileError(
   path: string,
   label: string,
-  decision: 'create' | 'damaged' | 'too-new' | 'foreign',
+  decision: 'create' | 'corrupt' | 'too-new' | 'foreign',
 ): MillraceError {
   const details = { file: path, position: 0, rule: label };
   if (decision === 'too-new') {

@@ -1,8 +1,8 @@
 /**
- * Salvage: opening a log with damaged blocks. Acknowledged offsets must never be given out again, so what is missing
+ * Salvage: opening a log with corrupt blocks. Acknowledged offsets must never be given out again, so what is missing
  * becomes `lost` frames: they cover the offsets and hold no record. A truncation that is missing shows in a stream that
  * goes on below its end under a higher epoch: a truncation to there takes its place. Both are written into the ring,
- * over the damaged block, and only there: the file stays as it is, and the flush carries them into a segment like any
+ * over the corrupt block, and only there: the file stays as it is, and the flush carries them into a segment like any
  * frame.
  */
 import { BLOCK_HEADER_BYTES, writeBlockHeader } from '../ring/block-format.ts';
@@ -11,7 +11,7 @@ import type { SealedSlot } from '../ring/producer.ts';
 import { FRAME_BYTES_MIN, FRAME_KIND, type FrameKind } from '../record/frame-format.ts';
 import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
 import { finishFrame, FrameMemory } from '../record/frame-writer.ts';
-import type { Damage } from './log-walk.ts';
+import type { Corruption } from './log-walk.ts';
 import type { FoundBlock } from './scan.ts';
 
 /** What a frame says that a salvage writes. */
@@ -42,9 +42,9 @@ export interface SalvageContext {
   readonly geometry: RingGeometry;
 }
 
-/** Damaged bytes that are being filled with frames. */
+/** Corrupt bytes that are being filled with frames. */
 interface Region {
-  readonly damage: Damage;
+  readonly corruption: Corruption;
   /** Where the slot begins in the ring. */
   readonly base: number;
   readonly start: number;
@@ -64,27 +64,27 @@ export class Salvage {
   readonly lostTruncations: LostTruncation[] = [];
   readonly #memory: FrameMemory;
   readonly #context: SalvageContext;
-  readonly #damages: readonly Damage[];
-  /** One for each damage that lies behind the walk, in log order. */
+  readonly #corruptions: readonly Corruption[];
+  /** One for each corruption that lies behind the walk, in log order. */
   readonly #regions: Region[] = [];
   /** By stream, how many regions lay behind the walk at its last frame: what is lost later was not in those. */
   readonly #passed = new Map<number, number>();
 
-  constructor(ring: SharedArrayBuffer, context: SalvageContext, damages: readonly Damage[]) {
+  constructor(ring: SharedArrayBuffer, context: SalvageContext, corruptions: readonly Corruption[]) {
     this.#memory = new FrameMemory(ring);
     this.#context = context;
-    this.#damages = damages;
+    this.#corruptions = corruptions;
   }
 
-  /** Called for each intact block in order: makes the damage in front of it, if there is one, a region to fill. */
+  /** Called for each intact block in order: makes the corruption in front of it, if there is one, a region to fill. */
   reach(block: FoundBlock): void {
-    const damage = this.#damages[this.#regions.length];
-    if (damage === undefined || damage.blockSequence >= block.blockSequence) return;
+    const corruption = this.#corruptions[this.#regions.length];
+    if (corruption === undefined || corruption.blockSequence >= block.blockSequence) return;
     const { geometry } = this.#context;
-    const base = slotBase(geometry, damage.slotSequence);
-    const start = base + damage.position;
-    const end = base + (damage.resumesAt ?? geometry.slotBytes);
-    this.#regions.push({ damage, base, start, end, position: start + BLOCK_HEADER_BYTES });
+    const base = slotBase(geometry, corruption.slotSequence);
+    const start = base + corruption.position;
+    const end = base + (corruption.resumesAt ?? geometry.slotBytes);
+    this.#regions.push({ corruption, base, start, end, position: start + BLOCK_HEADER_BYTES });
   }
 
   /** Called for each intact frame. */
@@ -94,7 +94,7 @@ export class Salvage {
 
   /**
    * Covers the offsets [`from`, `to`) of a stream under its epoch there; `undefined` when there is no room. A lost
-   * frame is smaller than the smallest frame with a record, so there is room unless the log lacks more than its damaged
+   * frame is smaller than the smallest frame with a record, so there is room unless the log lacks more than its corrupt
    * places could hold. A lower epoch would make the flush come too late where nothing else of the stream is in the
    * slot generation.
    */
@@ -120,7 +120,7 @@ export class Salvage {
     if (region === undefined) return undefined;
     const at = region.position;
     region.position = this.#write(at, at + FRAME_BYTES_MIN, substitute);
-    return { header: readFrameHeader(this.#memory.view, at), slotSequence: region.damage.slotSequence, at };
+    return { header: readFrameHeader(this.#memory.view, at), slotSequence: region.corruption.slotSequence, at };
   }
 
   /** Makes each region one block that a walk can pass, and returns where those end. */
@@ -128,9 +128,9 @@ export class Salvage {
     return this.#regions.filter(({ start, end }) => start < end).map((region) => this.#finishRegion(region));
   }
 
-  #finishRegion({ damage, base, start, end, position }: Region): SealedSlot {
+  #finishRegion({ corruption, base, start, end, position }: Region): SealedSlot {
     this.#write(position, end, FILLER);
-    const { slotSequence, blockSequence, resumesWith } = damage;
+    const { slotSequence, blockSequence, resumesWith } = corruption;
     writeBlockHeader(this.#memory.view, start, {
       lane: this.#context.lane,
       storeId: this.#context.storeId,

@@ -75,7 +75,7 @@ export type TornVisitor = (slotSequence: number) => void;
 
 /**
  * All valid blocks of the image, in order of position. Where none starts, the search goes on at the next page: a
- * damaged length must not hide the blocks behind it. `from`: the end of blocks that are known. `to`: no block begins
+ * corrupt length must not hide the blocks behind it. `from`: the end of blocks that are known. `to`: no block begins
  * behind it.
  */
 export function* findBlocksSliced(

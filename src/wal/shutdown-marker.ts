@@ -71,7 +71,7 @@ export function writeShutdownMarker(
 }
 
 /**
- * The marker; `undefined` when there is none that holds. A marker that is damaged or of another time only costs the
+ * The marker; `undefined` when there is none that holds. A marker that is corrupt or of another time only costs the
  * reading that it would have saved.
  */
 export function readShutdownMarker(place: MarkerPlace, flushed: LaneStart): ShutdownMarker | undefined {

@@ -1,6 +1,7 @@
 /**
  * Repairs a log behind a stale shutdown marker. Releases up to 0.4.0 believed such a marker at each opening, and wrote
- * over the beginning of the log. The rest of an earlier, longer run then follows the last run, and looks like damage.
+ * over the beginning of the log. The rest of an earlier, longer run then follows the last run, and looks like
+ * corruption.
  */
 import { dirname, join } from 'node:path';
 import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
@@ -40,7 +41,7 @@ export async function dropStrayBlocks(lane: RecoveryInput): Promise<void> {
   );
 }
 
-/** Damage without a sign of a second run is corruption, and is left to recovery. */
+/** Corruption without a sign of a second run is corruption, and is left to recovery. */
 function* strayBlocks(input: RecoveryInput, slots: readonly LoadedSlot[]): Sliced<FoundBlock[]> {
   const { flushed } = input;
   const bySlot = slots.map(({ blocks }) => blocks);
@@ -64,7 +65,9 @@ function* strayBlocks(input: RecoveryInput, slots: readonly LoadedSlot[]): Slice
   return found.filter((block) => !kept.has(block)).sort((left, right) => left.slotSequence - right.slotSequence);
 }
 
-/** The first block whose offsets no corruption explains. Expands blocks in the ring, and overwrites damage there. */
+/**
+ * The first block whose offsets no corruption explains. Expands blocks in the ring, and overwrites corruption there.
+ */
 function* firstGap(input: RecoveryInput, slots: readonly LoadedSlot[]): Sliced<number> {
   try {
     yield* recoverSlots({ ...input, salvage: true }, slots);

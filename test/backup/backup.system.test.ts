@@ -26,7 +26,7 @@ async function recordsOf(store: Store, name: string): Promise<(string | undefine
   return texts((await store.stream(name)).read());
 }
 
-function damage(path: string, at: number): void {
+function corrupt(path: string, at: number): void {
   const bytes = readFileSync(path);
   bytes[at] = (bytes[at] ?? 0) ^ 1;
   writeFileSync(path, bytes);
@@ -219,7 +219,7 @@ suite('backup', () => {
     for (const name of readdirSync(join(work.target, 'backups'))) rmSync(join(work.target, 'backups', name));
     const [segment = ''] = work.segments();
     const path = join(work.target, 'segments', segment);
-    damage(path, readFileSync(path).length - 20);
+    corrupt(path, readFileSync(path).length - 20);
     const { copiedObjects } = await store.backup(work.target);
     assert.equal(copiedObjects, 1);
     assert.deepEqual((await verifyBackup(work.target)).problems, []);
@@ -321,37 +321,37 @@ suite('refusals', () => {
     await assert.rejects(verifyBackup(work.target, { backup: 2 }), missing);
   });
 
-  test('damage is neither backed up nor restored, and verifying finds it', async (t) => {
+  test('corruption is neither backed up nor restored, and verifying finds it', async (t) => {
     const work = new Workplace(t);
     const store = await work.open();
     await (await store.stream('s')).appendMany(numbered(100));
     await store.backup(work.target);
     const [segment = ''] = work.segments();
-    damage(join(work.target, 'segments', segment), 100);
+    corrupt(join(work.target, 'segments', segment), 100);
     const { problems } = await verifyBackup(work.target);
     assert.equal(problems[0]?.where, `segments/${segment}`);
     await assert.rejects(
       restore(work.target, join(work.parent, 'copy')),
       coded('ERR_MILLRACE_SEGMENT_CORRUPT', segment),
     );
-    damage(work.path('objects/segments', segment), 100);
+    corrupt(work.path('objects/segments', segment), 100);
     const other = join(work.parent, 'other');
     await assert.rejects(store.backup(other), coded('ERR_MILLRACE_SEGMENT_CORRUPT', segment));
     assert.deepEqual(await backups(other), []);
   });
 
-  test('a backup whose head or state is damaged at any byte is refused', async (t) => {
+  test('a backup whose head or state is corrupt at any byte is refused', async (t) => {
     const work = new Workplace(t);
     const store = await work.open();
     await (await store.stream('s')).append('one');
     await store.backup(work.target);
     const file = join(work.target, 'backups/0000000000000001.backup');
-    const damaged = coded('ERR_MILLRACE_MANIFEST_CORRUPT', 'backups/0000000000000001.backup');
+    const corrupted = coded('ERR_MILLRACE_MANIFEST_CORRUPT', 'backups/0000000000000001.backup');
     // The last bytes may be padding, which nothing depends on.
     for (let at = 0; at < readFileSync(file).length - 8; at += 7) {
-      damage(file, at);
-      await assert.rejects(verifyBackup(work.target), damaged, `byte ${at}`);
-      damage(file, at);
+      corrupt(file, at);
+      await assert.rejects(verifyBackup(work.target), corrupted, `byte ${at}`);
+      corrupt(file, at);
     }
     assert.deepEqual((await verifyBackup(work.target)).problems, []);
   });

@@ -56,11 +56,11 @@ test('a segment is copied byte by byte', async () => {
   assert.deepEqual(await copy(segment, segment), segment);
 });
 
-test('a sound segment of another time, or a damaged one, under the same key is no copy of it', async () => {
+test('a sound segment of another time, or a corrupt one, under the same key is no copy of it', async () => {
   const named = await segmentOf('new');
-  const damaged = Buffer.from(named);
-  damaged.writeUint8(damaged.readUint8(100) ^ 1, 100);
-  for (const lying of [await segmentOf('old'), damaged]) {
+  const corrupted = Buffer.from(named);
+  corrupted.writeUint8(corrupted.readUint8(100) ^ 1, 100);
+  for (const lying of [await segmentOf('old'), corrupted]) {
     await assert.rejects(copy(named, lying), withCode('ERR_MILLRACE_SEGMENT_CORRUPT'));
   }
 });
@@ -83,7 +83,7 @@ test('the reads of a copy follow its bytes, not its runs', async (t) => {
   }
 });
 
-test('a footer that is damaged only in its second read is not copied', async (t) => {
+test('a footer that is corrupt only in its second read is not copied', async (t) => {
   const [segment, from] = [await segmentOfRuns(40, 40_000), new MemoryObjectStore()];
   const { footer } = await SegmentReader.open(new MemorySource(segment), EXPECTED);
   t.mock.method(from, 'read', async (_key: string, position: number, length: number) => {

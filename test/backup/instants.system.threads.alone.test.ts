@@ -141,8 +141,8 @@ test('where the heap cannot hold the streams twice, the backup fails', async (t)
   assert.deepEqual(await backups(work.target), []);
 });
 
-for (const damage of ['corrupt', 'missing'] as const) {
-  test(`a WAL that is ${damage} fails the backup, and the one before it stays the latest`, async (t) => {
+for (const corruption of ['corrupt', 'missing'] as const) {
+  test(`a WAL that is ${corruption} fails the backup, and the one before it stays the latest`, async (t) => {
     const work = new Workplace(t);
     const store = await work.open();
     const stream = await store.stream('s');
@@ -153,7 +153,7 @@ for (const damage of ['corrupt', 'missing'] as const) {
     const dir = work.kill();
     const path = join(dir, 'wal', 'lane-000-slot-001.wal');
     writeFileSync(path, readFileSync(path).fill(1, FIRST_BLOCK_POSITION + 64, FIRST_BLOCK_POSITION + 72));
-    if (damage === 'missing') rmSync(join(dir, 'wal'), { recursive: true });
+    if (corruption === 'missing') rmSync(join(dir, 'wal'), { recursive: true });
     const [reader, before] = [await work.open({ dir, readOnly: true }), await backups(work.target)];
     await assert.rejects(reader.backup(work.target, { keep: 1 }), coded('ERR_MILLRACE_WAL_CORRUPT', 'salvage'));
     assert.deepEqual(await backups(work.target), before);

@@ -1,11 +1,11 @@
-/** A part of all the damage that can happen to a file; `npm run test:bits` does the rest. */
+/** A part of all the corruption that can happen to a file; `npm run test:bits` does the rest. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import { everySubject, Sweep, sweepFrom } from './sweep.ts';
 
 const CASES_PER_FILE = 60;
 
-suite('damage to a file of a golden store', () => {
+suite('corruption of a file of a golden store', () => {
   test('is reported, or repaired, and costs nothing that is intact', async () => {
     const subjects = await everySubject();
     for (const subject of subjects) {

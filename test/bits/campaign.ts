@@ -1,4 +1,4 @@
-/** `npm run test:bits`: every damage to every file of the golden stores. */
+/** `npm run test:bits`: every corruption of every file of the golden stores. */
 import { campaignOptions } from '../support/campaign-options.ts';
 import { everySubject, Sweep, sweepFrom } from './sweep.ts';
 

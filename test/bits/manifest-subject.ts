@@ -1,6 +1,6 @@
 /**
- * Manifest files under damage. What opens has the state that was written; only the last block of a log whose writer was
- * killed may be missing, as if it had been torn.
+ * Manifest files under corruption. What opens has the state that was written; only the last block of a log whose writer
+ * was killed may be missing, as if it had been torn.
  */
 import assert from 'node:assert/strict';
 import { dirname, join } from 'node:path';
@@ -18,7 +18,7 @@ import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { viewOf } from '../../src/base/bytes.ts';
 import { dump } from '../coordinator/fixture.ts';
 import { filesBelow, goldenPath } from '../golden/fixtures.ts';
-import { differs } from './damages.ts';
+import { differs } from './corruptions.ts';
 import { goldenDisk, goldenFile, ROOT } from './golden-files.ts';
 import { assertReported, type Subject } from './subject.ts';
 
@@ -43,10 +43,10 @@ function blocksOf(bytes: Uint8Array): { position: number; end: number; padded: n
   return blocks;
 }
 
-/** Opens the manifest with `damaged` in the place of `path`, and asks for everything. */
-async function stateWith({ disk, storeId }: GoldenManifest, path: string, damaged: Uint8Array): Promise<unknown> {
+/** Opens the manifest with `corrupted` in the place of `path`, and asks for everything. */
+async function stateWith({ disk, storeId }: GoldenManifest, path: string, corrupted: Uint8Array): Promise<unknown> {
   const fileSystem = new SimulatedDisk(disk.options, disk);
-  fileSystem.put(path, damaged);
+  fileSystem.put(path, corrupted);
   const clock = new ManualClock(1);
   const coordinator = await openEmbeddedCoordinator({ fileSystem, directory: DIRECTORY, storeId, clock });
   try {
@@ -69,27 +69,27 @@ async function manifestSubject(golden: GoldenManifest, name: string, bytes: Uint
   if (isLog) {
     for (const { position } of blocks.slice(1)) before.push(await stateWith(unmarked, path, bytes.slice(0, position)));
   }
-  const check = async (damaged: Uint8Array): Promise<void> => {
+  const check = async (corrupted: Uint8Array): Promise<void> => {
     // Padding means nothing, but a block without it was not written whole.
     const intact = blocks.map(
-      ({ position, end, padded }) => padded <= damaged.length && !differs(bytes, damaged, position, end),
+      ({ position, end, padded }) => padded <= corrupted.length && !differs(bytes, corrupted, position, end),
     );
-    const firstDamaged = intact.indexOf(false);
+    const firstCorrupt = intact.indexOf(false);
     let found: unknown;
     try {
-      found = await stateWith(golden, path, damaged);
+      found = await stateWith(golden, path, corrupted);
     } catch (error) {
       assertReported(error, DIRECTORY);
       assert.equal(typeof error.details.file, 'string', error.message);
-      assert.ok(firstDamaged >= 0 || damaged.length !== bytes.length, `nothing is damaged: ${error.message}`);
+      assert.ok(firstCorrupt >= 0 || corrupted.length !== bytes.length, `nothing is corrupt: ${error.message}`);
       return;
     }
-    const torn = isLog && firstDamaged > 0 && firstDamaged > intact.lastIndexOf(true);
-    // A damaged marker tells nothing, and costs nothing else.
-    const allowed = firstDamaged < 0 || isMarker ? [state] : torn ? [before[firstDamaged - 1]] : [];
+    const torn = isLog && firstCorrupt > 0 && firstCorrupt > intact.lastIndexOf(true);
+    // A corrupt marker tells nothing, and costs nothing else.
+    const allowed = firstCorrupt < 0 || isMarker ? [state] : torn ? [before[firstCorrupt - 1]] : [];
     assert.ok(
       allowed.some((each) => isDeepStrictEqual(each, found)),
-      'damage was believed, or taken for the end',
+      'corruption was believed, or taken for the end',
     );
   };
   return { name, bytes, donors: [], check };

@@ -1,5 +1,5 @@
 /**
- * Files in memory that can be swapped in no time: a sweep reads each of a million damaged files once. Writes are
+ * Files in memory that can be swapped in no time: a sweep reads each of a million corrupt files once. Writes are
  * refused, as on a disk that is mounted for reading; syncs do nothing.
  */
 import type { FileHandle, FileStat, FileSystem, OpenMode } from '../../src/base/file-system.ts';

@@ -1,5 +1,5 @@
 /**
- * Segments under damage. `verify` must notice every changed byte. A reader gets the chunks that were written or an
+ * Segments under corruption. `verify` must notice every changed byte. A reader gets the chunks that were written or an
  * error that names object and place, and the chunks and runs that are intact stay readable.
  */
 import assert from 'node:assert/strict';
@@ -13,7 +13,7 @@ import { readIdentity } from '../../src/store/directory/identity.ts';
 import { filesBelow, goldenPath } from '../golden/fixtures.ts';
 import { MemorySource } from '../segment/fixture.ts';
 import { goldenFile, goldenFiles, ROOT } from './golden-files.ts';
-import { differs, foreignDamage } from './damages.ts';
+import { differs, foreignCorruption } from './corruptions.ts';
 import { assertPlaced, type Subject } from './subject.ts';
 
 interface GoldenChunk {
@@ -60,46 +60,46 @@ async function outcome<T>(objectKey: string, read: () => Promise<T>): Promise<T 
   }
 }
 
-async function check(golden: GoldenSegment, damaged: Uint8Array): Promise<void> {
+async function check(golden: GoldenSegment, corrupted: Uint8Array): Promise<void> {
   const { bytes, expected } = golden;
-  const changed = bytes.length !== damaged.length || differs(bytes, damaged, 0, bytes.length);
-  const { problems } = await verifySegment(new MemorySource(damaged), expected);
+  const changed = bytes.length !== corrupted.length || differs(bytes, corrupted, 0, bytes.length);
+  const { problems } = await verifySegment(new MemorySource(corrupted), expected);
   assert.equal(problems.length > 0, changed, 'verify notices every changed byte, and no other');
   for (const problem of problems) assertPlaced(problem, expected.objectKey);
-  await checkFooter(golden, damaged);
-  for (const run of golden.runs) await checkRun(golden, damaged, run);
+  await checkFooter(golden, corrupted);
+  for (const run of golden.runs) await checkRun(golden, corrupted, run);
 }
 
 /** Point reads: through the footer. */
-async function checkFooter(golden: GoldenSegment, damaged: Uint8Array): Promise<void> {
+async function checkFooter(golden: GoldenSegment, corrupted: Uint8Array): Promise<void> {
   const { bytes, expected, footerPosition } = golden;
   const { objectKey, storeId } = expected;
-  const source = new MemorySource(damaged);
+  const source = new MemorySource(corrupted);
   const reader = await outcome(objectKey, () => SegmentReader.open(source, { objectKey, storeId }));
-  const footerIntact = bytes.length === damaged.length && !differs(bytes, damaged, footerPosition, bytes.length);
+  const footerIntact = bytes.length === corrupted.length && !differs(bytes, corrupted, footerPosition, bytes.length);
   assert.equal(reader !== undefined, footerIntact, 'the footer is believed when it is whole, and only then');
   if (reader === undefined) return;
   for (const [index, chunk] of golden.chunks.entries()) {
     const read = async (): Promise<string> => contentOf(await reader.chunk(index));
     const content = await outcome(objectKey, read);
-    const intact = !differs(bytes, damaged, chunk.position, chunk.end);
+    const intact = !differs(bytes, corrupted, chunk.position, chunk.end);
     assert.equal(content, intact ? chunk.content : undefined, `chunk ${index}`);
   }
 }
 
 /** Scans: by the coordinate that the coordinator keeps, without the footer. */
-async function checkRun(golden: GoldenSegment, damaged: Uint8Array, run: FooterRun): Promise<void> {
+async function checkRun(golden: GoldenSegment, corrupted: Uint8Array, run: FooterRun): Promise<void> {
   const { bytes, expected, chunks } = golden;
   const { byteOffset: position, byteLength: length, streamId, firstOffset, nextOffset, firstChunk } = run;
   const range = { objectKey: expected.objectKey, position, length, streamId, firstOffset, nextOffset };
   const found: string[] = [];
   const whole = await outcome(expected.objectKey, async () => {
-    for await (const chunk of streamChunks(new MemorySource(damaged), range)) found.push(contentOf(chunk));
+    for await (const chunk of streamChunks(new MemorySource(corrupted), range)) found.push(contentOf(chunk));
     return true;
   });
   const written = chunks.slice(firstChunk, firstChunk + run.chunks).map(({ content }) => content);
   assert.deepEqual(found, written.slice(0, found.length), 'only what was written is returned');
-  const intact = !differs(bytes, damaged, position, position + length);
+  const intact = !differs(bytes, corrupted, position, position + length);
   if (whole === undefined) assert.ok(!intact, `the run at ${position} is whole and was not read`);
   else assert.equal(found.length, written.length, `the run at ${position} ended early without an error`);
 }
@@ -123,13 +123,13 @@ export async function segmentSubjects(): Promise<Subject[]> {
       others.filter((other) => (other.store === store) === same).map((other) => other.golden.bytes);
     const foreign = donorsOf(false);
     return [
-      { name, bytes, donors: donorsOf(true), check: (damaged) => check(golden, damaged) },
+      { name, bytes, donors: donorsOf(true), check: (corrupted) => check(golden, corrupted) },
       {
         name: `${name} with bytes of other stores`,
         bytes,
         donors: foreign,
-        space: foreignDamage(bytes, foreign),
-        check: (damaged) => check(golden, damaged),
+        space: foreignCorruption(bytes, foreign),
+        check: (corrupted) => check(golden, corrupted),
       },
     ] satisfies Subject[];
   });

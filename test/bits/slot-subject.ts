@@ -1,7 +1,7 @@
 /**
- * Slot files of a killed store under damage. Recovery must return every acknowledged frame, or refuse and name the
- * block; only damage of what was written last may pass for a torn write. A salvage must return every frame whose block
- * is intact.
+ * Slot files of a killed store under corruption. Recovery must return every acknowledged frame, or refuse and name the
+ * block; only corruption of what was written last may pass for a torn write. A salvage must return every frame whose
+ * block is intact.
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { findBlocks, type FoundBlock } from '../../src/wal/scan.ts';
 import { slotFileName } from '../../src/wal/slot-files.ts';
 import { SLOT_CHECKED_BYTES } from '../../src/wal/slot-format.ts';
 import { filesBelow, goldenPath } from '../golden/fixtures.ts';
-import { differs } from './damages.ts';
+import { differs } from './corruptions.ts';
 import { goldenFile } from './golden-files.ts';
 import { killedInput, WAL } from './killed-input.ts';
 import type { ReadOnlyFiles } from './read-only-files.ts';
@@ -67,20 +67,20 @@ class KilledLane {
     return this.#files.get(this.pathOf(slotIndex));
   }
 
-  /** Recovers with `damaged` in the place of a slot file, `undefined` for no file. */
-  async check(slotIndex: number, damaged: Uint8Array | undefined): Promise<void> {
+  /** Recovers with `corrupted` in the place of a slot file, `undefined` for no file. */
+  async check(slotIndex: number, corrupted: Uint8Array | undefined): Promise<void> {
     const path = this.pathOf(slotIndex);
     const whole = this.bytesOf(slotIndex);
     // Recovery fills a new ring, whose memory is zeros where a file ends early.
-    if (damaged?.length !== whole.length) this.#bytes.fill(0);
-    this.#files.set(path, damaged);
+    if (corrupted?.length !== whole.length) this.#bytes.fill(0);
+    this.#files.set(path, corrupted);
     // Bytes that are missing read as zeros, which is what some of them were.
     const bytes = new Uint8Array(whole.length);
-    bytes.set((damaged ?? bytes).subarray(0, whole.length));
+    bytes.set((corrupted ?? bytes).subarray(0, whole.length));
     const intact = this.#blocks.map(
       (block) => block.slotIndex !== slotIndex || !differs(whole, bytes, ...block.stored),
     );
-    const usable = damaged?.length === whole.length && !differs(whole, bytes, 0, HEADER_BYTES);
+    const usable = corrupted?.length === whole.length && !differs(whole, bytes, 0, HEADER_BYTES);
     try {
       await this.#checkOpening(path, usable, intact);
       await this.#checkSalvage(path, intact);
@@ -90,22 +90,22 @@ class KilledLane {
   }
 
   async #checkOpening(path: string, usable: boolean, intact: readonly boolean[]): Promise<void> {
-    const firstDamaged = intact.indexOf(false);
-    const provable = firstDamaged >= 0 && firstDamaged < this.#endOfLog(intact);
+    const firstCorrupt = intact.indexOf(false);
+    const provable = firstCorrupt >= 0 && firstCorrupt < this.#endOfLog(intact);
     let recovered: RecoveredLane;
     try {
       recovered = await this.#recover(false);
     } catch (error) {
       assertPlaced(error, path);
-      assert.ok(!usable || firstDamaged >= 0, `nothing that matters is damaged: ${error.message}`);
+      assert.ok(!usable || firstCorrupt >= 0, `nothing that matters is corrupt: ${error.message}`);
       if (!usable) return;
-      const damagedAt = this.#blocks.filter((_, index) => !intact[index]).map(({ position }) => position);
-      assert.ok(damagedAt.includes(Number(error.details.position)), `${error.message}: not at ${damagedAt.join()}`);
+      const corruptAt = this.#blocks.filter((_, index) => !intact[index]).map(({ position }) => position);
+      assert.ok(corruptAt.includes(Number(error.details.position)), `${error.message}: not at ${corruptAt.join()}`);
       return;
     }
     assert.ok(usable, 'a file whose header or size is wrong was used');
-    assert.ok(!provable, 'damage was taken for the end of the log');
-    const kept = firstDamaged < 0 ? this.#blocks : this.#blocks.slice(0, firstDamaged);
+    assert.ok(!provable, 'corruption was taken for the end of the log');
+    const kept = firstCorrupt < 0 ? this.#blocks : this.#blocks.slice(0, firstCorrupt);
     this.#assertFrames(recovered, kept);
     this.#assertStart(recovered);
   }
@@ -127,7 +127,7 @@ class KilledLane {
     this.#assertStart(recovered);
   }
 
-  /** Where damage begins that passes for a torn write: only an intact block of a later write proves otherwise. */
+  /** Where corruption begins that passes for a torn write: only an intact block of a later write proves otherwise. */
   #endOfLog(intact: readonly boolean[]): number {
     const lastIntact = intact.lastIndexOf(true);
     const last = this.#blocks[lastIntact];
@@ -147,7 +147,7 @@ class KilledLane {
 
   #assertFrames(recovered: RecoveredLane, expected: readonly GoldenBlock[]): void {
     const found = [...recovered.frames].flatMap(({ header, at }) => {
-      // What a salvage writes lies where the damaged block was.
+      // What a salvage writes lies where the corrupt block was.
       const substitute = header.kind === FRAME_KIND.lost || header.kind === FRAME_KIND.truncation;
       if (substitute && !expected.some((block) => this.#holds(block, at))) return [];
       return [this.#textOf(at, header.frameBytes)];
@@ -221,6 +221,6 @@ function subjectsOf(lane: KilledLane, name: string): Subject[] {
     name: `${name}/${slotFileName(0, slotIndex)}`,
     bytes,
     donors: [...all.filter((_, other) => other !== slotIndex), ...foreign],
-    check: (damaged) => lane.check(slotIndex, damaged),
+    check: (corrupted) => lane.check(slotIndex, corrupted),
   }));
 }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { hasLog, readIdentity } from '../../src/store/directory/identity.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { takeShutdownMarker } from '../../src/wal/shutdown-marker.ts';
-import { differs } from './damages.ts';
+import { differs } from './corruptions.ts';
 import { goldenDisk, goldenFile, goldenFiles, ROOT } from './golden-files.ts';
 import { openEmbeddedCoordinator } from '../../src/coordinator/embedded-coordinator.ts';
 import { assertPlaced, type Subject } from './subject.ts';
@@ -20,17 +20,17 @@ function identitySubject(store: string): Subject {
     bytes,
     // Another store's identity is as good as any: that it is not this one's is seen in every other file.
     donors: [],
-    check: (damaged) => {
-      files.set(path, damaged);
+    check: (corrupted) => {
+      files.set(path, corrupted);
       try {
         assert.deepEqual(readIdentity(files, ROOT), storeId);
         assert.equal(hasLog(files, ROOT), log);
       } catch (error) {
         assertPlaced(error, path);
-        assert.ok(differs(bytes, damaged, 0, bytes.length));
+        assert.ok(differs(bytes, corrupted, 0, bytes.length));
         return;
       }
-      assert.ok(!differs(bytes, damaged, 0, bytes.length), 'a changed identity was believed');
+      assert.ok(!differs(bytes, corrupted, 0, bytes.length), 'a changed identity was believed');
     },
   };
 }
@@ -58,8 +58,8 @@ async function shutdownMarkerSubject(store: string): Promise<Subject> {
     bytes,
     donors: [goldenFile(store === 'clean' ? 'compacted' : 'clean', 'wal/lane-000.clean')],
     // A marker that does not hold costs the reading of the log, and is no error.
-    check: async (damaged) => {
-      assert.deepEqual(await take(damaged), differs(bytes, damaged, 0, bytes.length) ? undefined : marker);
+    check: async (corrupted) => {
+      assert.deepEqual(await take(corrupted), differs(bytes, corrupted, 0, bytes.length) ? undefined : marker);
     },
   };
 }

@@ -1,6 +1,6 @@
-/** Runs damages against subjects, each at most once, and tells which one was not noticed. */
+/** Runs corruptions against subjects, each at most once, and tells which one was not noticed. */
 import { loadChecksum } from '../../src/codec/checksum.ts';
-import { type DamageSpace, everyDamage } from './damages.ts';
+import { type CorruptionSpace, everyCorruption } from './corruptions.ts';
 import { manifestSubjects } from './manifest-subject.ts';
 import { segmentSubjects } from './segment-subject.ts';
 import { slotSubjects } from './slot-subject.ts';
@@ -18,14 +18,14 @@ export async function everySubject(): Promise<Subject[]> {
   ];
 }
 
-class UnnoticedDamage extends Error {
-  override readonly name = 'UnnoticedDamage';
+class UnnoticedCorruption extends Error {
+  override readonly name = 'UnnoticedCorruption';
 }
 
-/** The damages of one subject in an order that `seed` decides, without repetition. */
+/** The corruptions of one subject in an order that `seed` decides, without repetition. */
 export class Sweep {
   readonly subject: Subject;
-  readonly #space: DamageSpace;
+  readonly #space: CorruptionSpace;
   readonly #first: number;
   readonly #step: number;
   /** Cases that have run. */
@@ -33,7 +33,7 @@ export class Sweep {
 
   constructor(subject: Subject, seed: number) {
     this.subject = subject;
-    this.#space = subject.space ?? everyDamage(subject.bytes, subject.donors);
+    this.#space = subject.space ?? everyCorruption(subject.bytes, subject.donors);
     this.#first = seed % this.#space.count;
     // About a golden section apart, so that a part of the cases is spread over all of the file.
     this.#step = coprimeTo(this.#space.count, Math.floor(this.#space.count * 0.618));
@@ -52,14 +52,14 @@ export class Sweep {
     return true;
   }
 
-  /** Runs one case. Throws `UnnoticedDamage`, with the case in the message. */
+  /** Runs one case. Throws `UnnoticedCorruption`, with the case in the message. */
   async run(index: number): Promise<void> {
-    const damage = this.#space.at(index);
+    const corruption = this.#space.at(index);
     try {
-      await this.subject.check(damage.apply(this.subject.bytes));
+      await this.subject.check(corruption.apply(this.subject.bytes));
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new UnnoticedDamage(`${this.subject.name}, case ${index}, ${damage.label}: ${reason}`, { cause });
+      throw new UnnoticedCorruption(`${this.subject.name}, case ${index}, ${corruption.label}: ${reason}`, { cause });
     }
   }
 }

@@ -1,4 +1,4 @@
-/** Damage to one file of a store that is used as a whole. */
+/** Corruption of one file of a store that is used as a whole. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { wholeStoreSubjects } from './whole-store.ts';
 
 const CASES_PER_FILE = 6;
 
-suite('a store with one damaged file', () => {
+suite('a store with one corrupt file', () => {
   before(loadChecksum);
 
   test('returns what was written, and all that lies elsewhere', async (t) => {
@@ -49,7 +49,7 @@ async function refusedOrWhole(dir: string): Promise<void> {
   try {
     content = await contentOfStore(dir);
   } catch (error) {
-    // An object that is gone, and a directory that is no store any more, are no damage of bytes.
+    // An object that is gone, and a directory that is no store any more, are not a corruption of bytes.
     const missing = ['ERR_MILLRACE_OBJECT_NOT_FOUND', 'ERR_MILLRACE_DIRECTORY_UNUSABLE'];
     if (!isMillraceError(error) || !missing.includes(error.code)) assertReported(error, '');
     return;

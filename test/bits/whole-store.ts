@@ -1,5 +1,5 @@
 /**
- * A whole store, opened from a directory as users open it, with one damaged file: whatever is read is what was written,
+ * A whole store, opened from a directory as users open it, with one corrupt file: whatever is read is what was written,
  * and what lies in other files is all there.
  */
 import assert from 'node:assert/strict';
@@ -19,7 +19,7 @@ export interface WholeStoreSubject extends Subject {
 
 type GoldenRecord = StreamContent['records'][number];
 
-interface Damaged {
+interface Corrupted {
   readonly dir: string;
   readonly golden: readonly StreamContent[];
   readonly file: string;
@@ -36,12 +36,12 @@ function recordOf(record: {
   return [offset, timestamp, key?.toString('latin1') ?? null, value?.toString('latin1') ?? null];
 }
 
-/** The records of a stream, `undefined` when reading them reports damage. */
+/** The records of a stream, `undefined` when reading them reports corruption. */
 async function tried<T>(read: () => Promise<T>, place: string): Promise<T | undefined> {
   try {
     return await read();
   } catch (error) {
-    // An object that is gone is no damage of bytes, and has its own code.
+    // An object that is gone is not a corruption of bytes, and has its own code.
     if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND')) assertReported(error, place);
     return undefined;
   }
@@ -72,18 +72,18 @@ async function checkStream(store: Store, golden: StreamContent, lost: readonly V
     );
 }
 
-async function use({ dir, golden, file, intact }: Damaged, damaged: Uint8Array | undefined): Promise<void> {
+async function use({ dir, golden, file, intact }: Corrupted, corrupted: Uint8Array | undefined): Promise<void> {
   let store: Store;
   try {
     store = await open({ dir, readOnly: true });
   } catch (error) {
     // Without an identity there is no store, and without its manifest it has nothing.
-    if (damaged === undefined && isMillraceError(error, 'ERR_MILLRACE_STORE_NOT_FOUND')) return;
+    if (corrupted === undefined && isMillraceError(error, 'ERR_MILLRACE_STORE_NOT_FOUND')) return;
     assertReported(error, dir);
     return;
   }
   try {
-    const changed = damaged === undefined || Buffer.compare(damaged, intact) !== 0;
+    const changed = corrupted === undefined || Buffer.compare(corrupted, intact) !== 0;
     const { problems } = await store.verify();
     const key = file.replace(/^objects\//, '');
     const isObject = file.startsWith('objects/');
@@ -111,11 +111,11 @@ export function wholeStoreSubjects(dir: string): WholeStoreSubject[] {
       const intact = goldenFile(store, file);
       const kind = file.split('.').at(-1) ?? '';
       const donors = files.filter((other) => other !== file && other.endsWith(kind));
-      const run = async (damaged: Uint8Array | undefined): Promise<void> => {
-        if (damaged === undefined) rmSync(path);
-        else writeFileSync(path, damaged);
+      const run = async (corrupted: Uint8Array | undefined): Promise<void> => {
+        if (corrupted === undefined) rmSync(path);
+        else writeFileSync(path, corrupted);
         try {
-          await use({ dir: copy, golden, file, intact }, damaged);
+          await use({ dir: copy, golden, file, intact }, corrupted);
         } finally {
           writeFileSync(path, intact);
         }
@@ -124,7 +124,7 @@ export function wholeStoreSubjects(dir: string): WholeStoreSubject[] {
         name: `whole ${store}/${file}`,
         bytes: intact,
         donors: donors.map((donor) => goldenFile(store, donor)),
-        check: (damaged) => run(damaged),
+        check: (corrupted) => run(corrupted),
         checkMissing: () => run(undefined),
       };
     });

@@ -49,7 +49,7 @@ test('a restored store has the options of the latest backup, and a target notes 
   assert.equal(readdirSync(join(target, 'backups', 'options')).length, 3);
 });
 
-test('a damaged note stops only the compaction of a restored store, and the next backup replaces it', async (t) => {
+test('a corrupt note stops only the compaction of a restored store, and the next backup replaces it', async (t) => {
   const folder = new StoreFolder(t);
   const target = join(folder.parent, 'target');
   const store = await folder.open({ compaction: EAGER });
@@ -57,10 +57,10 @@ test('a damaged note stops only the compaction of a restored store, and the next
   await store.backup(target);
   writeFileSync(join(target, 'backups', 'options', '0000000000000001.options'), 'maxFirstGenerationAge=0\n');
   assert.match((await runCli(['backups', target, '--verify'])).stderr, /may lack the compaction options/);
-  const [damaged, whole] = [join(folder.parent, 'damaged'), join(folder.parent, 'whole')];
-  const { code, stderr } = await runCli(['restore', target, damaged]);
+  const [corrupted, whole] = [join(folder.parent, 'damaged'), join(folder.parent, 'whole')];
+  const { code, stderr } = await runCli(['restore', target, corrupted]);
   assert.deepEqual([code, /may lack the compaction options/.test(stderr)], [0, true]);
-  assert.match((await host.run(['compact', damaged])).stderr, /INVALID_ARGUMENT.*tombstoneRetention/);
+  assert.match((await host.run(['compact', corrupted])).stderr, /INVALID_ARGUMENT.*tombstoneRetention/);
   await store.backup(target);
   await host.run(['restore', target, whole]);
   assert.deepEqual(await optionsOf(whole), EAGER);

@@ -9,7 +9,7 @@ import { copyGolden } from '../golden/fixtures.ts';
 import { ageWalBlock } from '../golden/wal-blocks.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CliHost } from './cli-process.ts';
-import { flipByte } from './damage.ts';
+import { flipByte } from './corruption.ts';
 
 /** Of the golden store: the first slot generation that is not flushed, and the records of all those. */
 const SLOT_GENERATION = 3;

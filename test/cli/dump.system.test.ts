@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { CliHost } from './cli-process.ts';
-import { filesOf, firstFileOf, flipByte } from './damage.ts';
+import { filesOf, firstFileOf, flipByte } from './corruption.ts';
 import { startWriter, storeWith } from './store-fixture.ts';
 
 type Dump = Readonly<Record<string, unknown>> & { readonly kind: string; readonly problems: readonly string[] };
@@ -90,7 +90,7 @@ suite('dump', () => {
     fixture.remove();
   });
 
-  test('damage is named, the rest is shown, and the exit code is 1', async () => {
+  test('corruption is named, the rest is shown, and the exit code is 1', async () => {
     for (const [ending, position] of [
       ['STORE', 10],
       ['.wal', 41],
@@ -135,7 +135,7 @@ suite('dump', () => {
     fixture.remove();
   });
 
-  test('a torn tail of the manifest log is no damage', async () => {
+  test('a torn tail of the manifest log is not corruption', async () => {
     const fixture = await storeWith({ values: ['a'] });
     const file = firstFileOf(fixture.store, '.log');
     appendFileSync(file, 'what a power loss left');

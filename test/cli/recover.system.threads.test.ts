@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, suite, test } from 'node:test';
 import { CliHost } from './cli-process.ts';
-import { blockOf, flipByte } from './damage.ts';
+import { blockOf, flipByte } from './corruption.ts';
 import { startWriter, storeWith, type StoreFixture } from './store-fixture.ts';
 
 const host = new CliHost();
@@ -9,8 +9,8 @@ after(() => {
   host.end();
 });
 
-/** A killed store: ten records in the log, of which the block of the fifth is damaged. */
-async function damagedStore(): Promise<StoreFixture> {
+/** A killed store: ten records in the log, of which the block of the fifth is corrupt. */
+async function corruptStore(): Promise<StoreFixture> {
   const fixture = await storeWith({});
   const writer = await startWriter(fixture.store, 'values', 0, 10);
   await writer.kill();
@@ -20,16 +20,16 @@ async function damagedStore(): Promise<StoreFixture> {
 }
 
 suite('recover', () => {
-  test('refuses a damaged log, and names the way out', async () => {
-    const fixture = await damagedStore();
+  test('refuses a corrupt log, and names the way out', async () => {
+    const fixture = await corruptStore();
     const { code, stdout, stderr } = await host.run(['recover', fixture.store]);
     assert.deepEqual({ code, stdout }, { code: 1, stdout: '' });
     assert.match(stderr, /^millrace: ERR_MILLRACE_WAL_CORRUPT: [^\n]+salvage[^\n]*\n$/);
     fixture.remove();
   });
 
-  test('with --salvage skips what is damaged, and names the offsets that are lost', async () => {
-    const fixture = await damagedStore();
+  test('with --salvage skips what is corrupt, and names the offsets that are lost', async () => {
+    const fixture = await corruptStore();
     const printed = (await host.succeed(['recover', fixture.store, '--salvage'])).split('\n');
     assert.match(printed[0] ?? '', /^9 records recovered from \d blocks of the log$/);
     assert.deepEqual(printed.slice(1), ['1 corrupt range of the log skipped', 'lost: values: offsets 4 to 4', '']);
@@ -39,7 +39,7 @@ suite('recover', () => {
   });
 
   test('with --salvage and --json prints the same for programs', async () => {
-    const fixture = await damagedStore();
+    const fixture = await corruptStore();
     const report = JSON.parse(await host.succeed(['recover', fixture.store, '--salvage', '--json'])) as object;
     assert.deepEqual(report, {
       records: 9,

@@ -99,7 +99,7 @@ test('each kind of failure is noted once a minute', (t) => {
   assert.equal(mock.calls[0]?.arguments[0], 'millrace: note: appends are waiting: down\n');
 });
 
-test('verify claims neither damage nor loss of an object that it cannot reach', async () => {
+test('verify claims neither corruption nor loss of an object that it cannot reach', async () => {
   for (const code of ['ERR_MILLRACE_UNAVAILABLE', 'ERR_MILLRACE_REFUSED'] as const) {
     const objects = new MemoryObjectStore();
     objects.size = () => Promise.reject(new MillraceError(code, 'down'));

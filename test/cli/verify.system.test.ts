@@ -6,7 +6,7 @@ import { open } from '../../src/index.ts';
 import type { VerifyProblem } from '../../src/store/maintenance/verify.ts';
 import { numbered, SMALL_WAL, StoreFolder } from '../support/test-store.ts';
 import { CliHost } from './cli-process.ts';
-import { blockOf, filesOf, firstFileOf, flipByte } from './damage.ts';
+import { blockOf, filesOf, firstFileOf, flipByte } from './corruption.ts';
 import { startWriter, storeWith, type StoreFixture } from './store-fixture.ts';
 
 const host = new CliHost();
@@ -92,7 +92,7 @@ suite('verify', () => {
     fixture.remove();
   });
 
-  test('a damaged byte in a segment is found, and named on a line', async () => {
+  test('a corrupt byte in a segment is found, and named on a line', async () => {
     const fixture = await storeWith({ values: ['a'.repeat(1000)] });
     flipByte(firstFileOf(fixture.store, '.seg'), 200);
     const { code, stdout, stderr } = await host.run(['verify', fixture.store]);
@@ -103,7 +103,7 @@ suite('verify', () => {
     fixture.remove();
   });
 
-  test('what a damaged segment held is named: of many streams the first few, and all for programs', async () => {
+  test('what a corrupt segment held is named: of many streams the first few, and all for programs', async () => {
     const streams = Array.from({ length: 10 }, (_, index) => `s${index}`);
     const fixture = await storeWith(Object.fromEntries(streams.map((name) => [name, ['a', 'b']])));
     truncateSync(firstFileOf(fixture.store, '.seg'), 100);
@@ -118,7 +118,7 @@ suite('verify', () => {
     fixture.remove();
   });
 
-  test('a damaged segment of tracking alone held consumers', async () => {
+  test('a corrupt segment of tracking alone held consumers', async () => {
     const fixture = await storeWith({ values: ['a', 'b'] });
     await host.succeed(['offsets', fixture.store, 'values', '--set', 'billing=1']);
     const [, tracking] = filesOf(fixture.store, '.seg');
@@ -137,7 +137,7 @@ suite('verify', () => {
     fixture.remove();
   });
 
-  test('a missing, a cut and a damaged slot file of the log are found', async () => {
+  test('a missing, a cut and a corrupt slot file of the log are found', async () => {
     const fixture = await storeWith({ values: ['a'] });
     const slot = join(fixture.store, 'wal', 'lane-000-slot-001.wal');
     flipByte(slot, 20);
@@ -151,7 +151,7 @@ suite('verify', () => {
     fixture.remove();
   });
 
-  test('an acknowledged block that is damaged in the log is found', async () => {
+  test('an acknowledged block that is corrupt in the log is found', async () => {
     const fixture = await storeWith({});
     const writer = await startWriter(fixture.store, 'values', 0, 10);
     await writer.kill();
@@ -174,7 +174,7 @@ suite('verify', () => {
     fixture.remove();
   });
 
-  test('a damaged identity or manifest fails with its code', async () => {
+  test('a corrupt identity or manifest fails with its code', async () => {
     for (const [file, position] of [
       ['STORE', 9],
       ['CURRENT', 40],

@@ -10,7 +10,7 @@ const store = await open({ dir, wal: { ...SMALL_WAL, flushInterval: 600_000 } })
 const stream = await store.stream(name);
 await stream.appendMany(Array.from({ length: Number(settled) }, (_, index) => `value ${index}`));
 await store.flush();
-// One block each: damage in the middle has something behind it.
+// One block each: corruption in the middle has something behind it.
 for (let index = 0; index < Number(unflushed); index += 1) {
   // A block with headers has a version of its own.
   await stream.append(`value ${Number(settled) + index}`, { headers: index === 1 ? [['h', null]] : [] });

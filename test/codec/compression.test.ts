@@ -15,7 +15,7 @@ function corruption(operation: () => unknown): MillraceError {
     assert.ok(isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT'), String(error));
     return error;
   }
-  return assert.fail('the damage went unnoticed');
+  return assert.fail('the corruption went unnoticed');
 }
 
 describe('compression', () => {

@@ -201,7 +201,7 @@ describe('the LZ4 kernel', () => {
     assert.ok(compressLz4Block(raw.subarray(0, 3_072)).length < 3_072 / 2);
   });
 
-  it('refuses or restores any damaged block, and writes nothing behind what it was given', async () => {
+  it('refuses or restores any corrupt block, and writes nothing behind what it was given', async () => {
     const kernel = startChunkKernel();
     kernel.memory.grow(4);
     const input = kernel.__heap_base.value;
@@ -209,10 +209,10 @@ describe('the LZ4 kernel', () => {
       fc.property(
         pieces,
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }),
-        (parts, damage) => {
+        (parts, corruption) => {
           const raw = joined(parts).subarray(0, 60_000);
           const block = compressLz4Block(raw).slice();
-          for (const [at, value] of damage) block[at % block.length] = value;
+          for (const [at, value] of corruption) block[at % block.length] = value;
           const memory = new Uint8Array(kernel.memory.buffer);
           const output = input + 80_000;
           memory.set(block, input);

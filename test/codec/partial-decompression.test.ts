@@ -95,19 +95,21 @@ describe('lazy decompression', () => {
 });
 
 describe('the kernel, in steps', () => {
-  it('judges a damaged block as it does at once, agrees with the package, and writes nothing outside', async () => {
+  it('judges a corrupt block as it does at once, agrees with the package, and writes nothing outside', async () => {
     const kernel = startChunkKernel();
     kernel.memory.grow(8);
     const memory = new Uint8Array(kernel.memory.buffer);
     const progress = Math.ceil(kernel.__heap_base.value / 8) * 8;
     const [input, output] = [progress + 8, progress + 200_000];
-    const damages = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 15, 255))), { maxLength: 3 });
+    const corruptions = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 15, 255))), {
+      maxLength: 3,
+    });
     const shortage = fc.oneof(fc.constant(0), fc.nat(100));
     await fc.assert(
-      fc.property(contents, damages, shortage, shortage, steps, (raw, damage, cut, less, strides) => {
+      fc.property(contents, corruptions, shortage, shortage, steps, (raw, corruption, cut, less, strides) => {
         const whole = compressLz4Block(raw);
         const block = whole.slice(0, Math.max(1, whole.length - cut));
-        for (const [at, value] of damage) block[at % block.length] = value;
+        for (const [at, value] of corruption) block[at % block.length] = value;
         const capacity = Math.max(0, raw.length - less);
         const end = output + capacity + KERNEL_SLACK_BYTES;
         memory

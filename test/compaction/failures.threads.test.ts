@@ -114,7 +114,7 @@ suite('a job that fails', () => {
     await world.check();
   });
 
-  test('for any damaged byte of a live run says so, and keeps the object', async () => {
+  test('for any corrupt byte of a live run says so, and keeps the object', async () => {
     const store = await filled();
     const { world } = store;
     const [key = ''] = await world.committedKeys();
@@ -122,9 +122,9 @@ suite('a job that fails', () => {
     const runs = await world.coordinator.objectRuns(key);
     const content = Buffer.from(await world.memory.read(key, 0, size));
     for (const position of [...runs.flatMap(sampleOf), size - 12]) {
-      const damaged = Buffer.from(content);
-      damaged[position] = (damaged[position] ?? 0) ^ 0x10;
-      await replace(world, key, damaged);
+      const corrupted = Buffer.from(content);
+      corrupted[position] = (corrupted[position] ?? 0) ^ 0x10;
+      await replace(world, key, corrupted);
       const error = await failureOf(world.agent().compact(force));
       assert.equal(error.kind, 'corrupt', `byte ${position}`);
       assert.ok(error.message.includes(key));
@@ -160,7 +160,7 @@ suite('a job that fails', () => {
     await world.check();
   });
 
-  test('for one damaged object does not stop others in the background', async () => {
+  test('for one corrupt object does not stop others in the background', async () => {
     const world = await World.open();
     const id = await world.stream('s', { compression: 'none' });
     const bad = await world.append({ streamId: id, records: plain(3), compression: 'none' });

@@ -52,7 +52,7 @@ suite('on worker threads', () => {
     assert.equal((await world.committedKeys()).length, 2);
   });
 
-  test('a damaged input comes back as the error it is, and a lost job stops', async (t) => {
+  test('a corrupt input comes back as the error it is, and a lost job stops', async (t) => {
     const { world, directory } = await threads(t);
     const id = await world.stream('a');
     for (let index = 0; index < 2; index += 1) await world.append({ streamId: id, records: plain(30) });

@@ -68,10 +68,10 @@ const faults: [string, RegExp, (state: State, row: number) => void][] = [
 suite('invariants', () => {
   test('a sound state violates none', () => assert.deepEqual(violations(sound()), []));
 
-  for (const [what, expected, damage] of faults) {
+  for (const [what, expected, corrupt] of faults) {
     test(`notices ${what}`, () => {
       const state = sound();
-      damage(state, state.stream(1).runs.at(1));
+      corrupt(state, state.stream(1).runs.at(1));
       assert.match(violations(state).join('\n'), expected);
     });
   }

@@ -117,7 +117,7 @@ suite('manifest values that no snapshot could hold', () => {
     });
   }
 
-  test('the longest deletion deadline is no damage, and its date fits a snapshot', async () => {
+  test('the longest deletion deadline is not corruption, and its date fits a snapshot', async () => {
     const disk = new SimulatedDisk({ directories: ['/store'] });
     const coordinator = await openOver(disk);
     await makeStream(coordinator, 's', { deletionDeadline: MOST });
@@ -167,7 +167,7 @@ suite('manifest refusals', () => {
     await assert.rejects(openOver(disk), withCode('ERR_MILLRACE_MANIFEST_CORRUPT'));
   });
 
-  test('sound blocks whose events contradict the state are damage, not a crash', async () => {
+  test('sound blocks whose events contradict the state are corruption, not a crash', async () => {
     const disk = await made();
     const log = disk.contentOf(pathOf(1, 'log'));
     const view = viewOf(log);

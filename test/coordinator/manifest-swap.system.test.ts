@@ -347,7 +347,7 @@ suite('manifest swap', () => {
   });
 
   for (const kind of ['snapshot', 'log'] as const) {
-    test(`a ${kind} that CURRENT names and that is missing is damage`, async () => {
+    test(`a ${kind} that CURRENT names and that is missing is corruption`, async () => {
       const disk = new SimulatedDisk({ directories: ['/store'] });
       await (await openOver(disk)).close();
       disk.removeSync(pathOf(1, kind));

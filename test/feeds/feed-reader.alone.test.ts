@@ -223,15 +223,15 @@ test('objects that a merge replaced after the lookup are looked up again', async
   assert.deepEqual(await texts(feed.read()), numbered(20, ''));
 });
 
-test('the records in front of a damaged run are delivered, then its error', async (t) => {
+test('the records in front of a corrupt run are delivered, then its error', async (t) => {
   const { store, feed, streams } = await setUp(t);
   await interleave(streams, 70).then(() => store.flush());
   await interleave(streams, 70, 70).then(() => store.flush());
   const { segments } = feed.target.readParts().context;
   const intact = segments.withBytes.bind(segments);
-  const damaged: typeof intact = (run, position, length, use) =>
+  const corrupted: typeof intact = (run, position, length, use) =>
     intact(run, position, length, (bytes) => use(run.firstOffset > 0 ? bytes.fill(7, 120, 130) : bytes));
-  t.mock.method(segments, 'withBytes', damaged);
+  t.mock.method(segments, 'withBytes', corrupted);
   const seen: string[] = [];
   await assert.rejects(async () => {
     for await (const { value } of feed.read()) seen.push(String(value));

@@ -1,7 +1,7 @@
 /** What a fuzzer feeds: one decoder, with inputs that are right, and the knowledge of what they are made of. */
 import assert from 'node:assert/strict';
 import { isMillraceError } from '../../src/errors/millrace-error.ts';
-import { DAMAGE_CODES } from '../support/damage-codes.ts';
+import { CORRUPTION_CODES } from '../support/corruption-codes.ts';
 import type { Field } from './edits.ts';
 
 export interface Target {
@@ -21,7 +21,7 @@ export interface Target {
 /** Holds that an error is a refusal of the input and nothing worse. */
 export function assertRefusal(error: unknown): void {
   if (!isMillraceError(error)) throw error;
-  assert.ok(DAMAGE_CODES.includes(error.code), `${error.code} is no refusal of an input: ${error.message}`);
+  assert.ok(CORRUPTION_CODES.includes(error.code), `${error.code} is no refusal of an input: ${error.message}`);
 }
 
 /** Runs a decoder; `undefined` when it refused. */

@@ -231,7 +231,7 @@ suite('decoding', () => {
     await refused(Buffer.from('\ufeffa\nbc', 'utf16le').subarray(0, -1), ['a'], /UTF-16 input is truncated/);
   });
 
-  test('zstd that is cut off anywhere but between frames, damaged or followed by other data is refused', async () => {
+  test('zstd that is cut off anywhere but between frames, corrupt or followed by other data is refused', async () => {
     const frame = zstdCompressSync('a\nbc\n', { params: { [constants.ZSTD_c_checksumFlag]: 1 } });
     const file = Buffer.concat([frame, Buffer.from('502a4d180100000000', 'hex'), frame]);
     assert.deepEqual(await read(file), { values: ['a', 'bc', 'a', 'bc'], warnings: [] });

@@ -79,7 +79,7 @@ test('only aligned memory is read into directly, and a direct read that fails tu
   assert.deepEqual(await directOpens('other', allocatePages(DIRECT_BYTES)), [true]);
 });
 
-test('an object cut short on disk is damage, before and after it was opened', async () => {
+test('an object cut short on disk is corruption, before and after it was opened', async () => {
   await putObject(store, 'k', patternBytes(1000));
   await store.read('k', 0, 1000);
   truncateSync(join(root, 'k'), 500);

@@ -52,7 +52,7 @@ suite('following a manifest', () => {
     await writer.close();
   });
 
-  test('a half-seen block with a whole one behind it is read once more before it is called damaged', async () => {
+  test('a half-seen block with a whole one behind it is read once more before it is called corrupt', async () => {
     const disk = new SimulatedDisk({ directories: ['/store'] });
     const writer = await openOver(disk);
     const watched = new RecordingFileSystem(disk);
@@ -75,7 +75,7 @@ suite('following a manifest', () => {
     await writer.close();
   });
 
-  test('damage that stays is reported, and what was seen before stays readable', async () => {
+  test('corruption that stays is reported, and what was seen before stays readable', async () => {
     const disk = new SimulatedDisk({ directories: ['/store'] });
     const writer = await openOver(disk);
     await makeStream(writer, 'first');

@@ -192,7 +192,7 @@ test('the rest of a run that states no lateness is read once, in large requests'
   assert.equal(bytesRead().requests, 2);
 });
 
-test('damage that raises the earliest time in a chunk header hides no record', async (t) => {
+test('corruption that raises the earliest time in a chunk header hides no record', async (t) => {
   const store = await openInThread(t, OPTIONS);
   const stream = await withRuns(store, [[...times(99, Number), 1]]);
   const root = String(store.directory);

@@ -107,15 +107,15 @@ suite('a filtered frame', () => {
   });
 });
 
-test('a record that does not fit its frame is refused, wherever the damage is', () => {
+test('a record that does not fit its frame is refused, wherever the corruption is', () => {
   const { bytes } = frameOf(7, 0, [{ key: 'key', value: 'value' }, { value: 'another' }], 0);
   for (const position of [48, 49, 50, 51, 52, 53, 54, 55]) {
-    const damaged = bytes.slice();
-    damaged[position] = 0xfe;
-    const view = viewOf(damaged);
+    const corrupted = bytes.slice();
+    corrupted[position] = 0xfe;
+    const view = viewOf(corrupted);
     const walk = (): void =>
       walkRecords(view, 0, readFrameHeader(view, 0), corrupt, ({ contentAt, keyBytes, valueBytes }) => {
-        assert.ok(contentAt + Math.max(0, keyBytes) + Math.max(0, valueBytes) <= damaged.length);
+        assert.ok(contentAt + Math.max(0, keyBytes) + Math.max(0, valueBytes) <= corrupted.length);
       });
     if ([48, 52].includes(position)) assert.throws(walk, MillraceError);
     else assert.throws(walk);

@@ -92,7 +92,7 @@ suite('a frame with headers', () => {
   });
 
   // The key word is at 48, the key's length at 56, and the headers begin at 61 and 66.
-  const damages: readonly [string, at: number, bytes: number[], problem: string][] = [
+  const corruptions: readonly [string, at: number, bytes: number[], problem: string][] = [
     ['no flag', FRAME_FIELD.flags, [0], 'in a frame without'],
     ['a count above the limit', 50, [0x10, 0x40], '1025 headers'],
     ['a count too high', 50, [0x30], 'outside its key field'],
@@ -104,7 +104,7 @@ suite('a frame with headers', () => {
     ['a name too long', 68, [1], 'name of 257 bytes'],
     ['a last name that reaches into the value', 67, [2], 'do not end with'],
   ];
-  for (const [name, at, bytes, problem] of damages) {
+  for (const [name, at, bytes, problem] of corruptions) {
     test(`is corrupt with ${name}`, () => {
       const headers = [
         ['a', 'b'],

@@ -10,8 +10,8 @@ const VALUES = Array.from({ length: 8 }, (_, index) => `record-number-${index}`)
 const SALVAGE = { ...ROOMY, salvage: true };
 const isLost = coded('ERR_MILLRACE_NOT_OWNER', 'has lost records', 'empty directory');
 
-/** Leaves `killed` as a kill would, with the first `sent` values in the replica, and damages the one at `offset`. */
-async function damaged(t: TestContext, sent: number, offset: number, how: 'zero' | 'flip'): Promise<Scene> {
+/** Leaves `killed` as a kill would, with the first `sent` values in the replica, and corrupts the one at `offset`. */
+async function corruptedScene(t: TestContext, sent: number, offset: number, how: 'zero' | 'flip'): Promise<Scene> {
   const scene = new Scene(t);
   warningsOf(t, 'MILLRACE_REPLICA_WAITING');
   const store = await scene.open('live', {}, ROOMY);
@@ -36,7 +36,7 @@ for (const [what, offset, how, options] of [
   ['a salvage of replicated records', 3, 'flip', SALVAGE],
 ] as const) {
   test(`${what} is refused, also in an outage, and an empty directory gets every record`, async (t) => {
-    const scene = await damaged(t, 8, offset, how);
+    const scene = await corruptedScene(t, 8, offset, how);
     const before = listing(scene.target);
     for (const steer of [outage, undefined, outage]) {
       scene.steer = steer;
@@ -49,7 +49,7 @@ for (const [what, offset, how, options] of [
 }
 
 test('appends without the option do not hide the loss', async (t) => {
-  const scene = await damaged(t, 8, 7, 'zero');
+  const scene = await corruptedScene(t, 8, 7, 'zero');
   const store = await scene.folder.open({ dir: scene.path('killed') });
   for (const value of ['a', 'b']) await append(store, value);
   await store.close();
@@ -57,7 +57,7 @@ test('appends without the option do not hide the loss', async (t) => {
 });
 
 test('such a directory begins a new replica, and stays out of the old one', async (t) => {
-  const scene = await damaged(t, 8, 3, 'zero');
+  const scene = await corruptedScene(t, 8, 3, 'zero');
   warningsOf(t, 'MILLRACE_REPLICA_EMPTY');
   for (const offset of [3, 4]) {
     await using store = await scene.open('killed', { target: scene.path('other') });
@@ -68,8 +68,8 @@ test('such a directory begins a new replica, and stays out of the old one', asyn
 });
 
 for (const how of ['zero', 'flip'] as const) {
-  test(`damage to records that the replica lacks does not stop it (${how})`, async (t) => {
-    const scene = await damaged(t, 3, 3, how);
+  test(`corruption of records that the replica lacks does not stop it (${how})`, async (t) => {
+    const scene = await corruptedScene(t, 3, 3, how);
     await (await scene.open('killed', {}, SALVAGE)).replicated();
     const kept = how === 'zero' ? VALUES.slice(0, 3) : VALUES.toSpliced(3, 1);
     assert.deepEqual(await valuesOf(await scene.restored()), kept);

@@ -357,7 +357,7 @@ suite('a replica', () => {
     assert.equal(below('backups/').length, 3, 'a point, a term and the name of the history');
   });
 
-  test('refuses damage, in the target and in the manifest that it sends', async (t) => {
+  test('refuses corruption, in the target and in the manifest that it sends', async (t) => {
     const scene = new Scene(t);
     const store = await scene.open('store');
     await play(store, 0, 3);

@@ -99,7 +99,7 @@ suite('ranges', () => {
     assert.deepEqual(offsetsOf(all), numbered(5_000, '').map(Number));
   });
 
-  test('that meet damage break off instead of ending', async (t) => {
+  test('that meet corruption break off instead of ending', async (t) => {
     const client = await served(t);
     const orders = await client.store.stream('orders', { compression: 'none' });
     await orders.appendMany(numbered(20_000, 'a record that is long enough '));

@@ -263,7 +263,7 @@ describe('inline objects', { skip: 'missing' in found && found.missing }, () => 
     assert.deepEqual([await valuesOf(store), await valuesOf(store, 'k')], [['kept'], ['kept']]);
   });
 
-  test('verify finds damaged, missing and stray bytes, and merges move the other objects', async () => {
+  test('verify finds corrupt, missing and stray bytes, and merges move the other objects', async () => {
     const store = await openStore();
     await appendEach(store, numbers(4));
     assert.deepEqual((await store.verify()).problems, []);

@@ -58,9 +58,9 @@ function samples(random: SeededRandom) {
   };
   const value = (): Buffer | null => {
     const bytes = Buffer.from(space() + (random.below(10) === 0 ? json(0) : object(0)) + space());
-    const damage = random.below(20);
-    if (damage === 0) return random.below(2) === 0 ? null : bytes.subarray(0, random.below(bytes.length));
-    if (damage < 3) bytes[random.below(bytes.length)] = pick([0, 0x22, 0x2c, 0x5c, 0x7d, 0xe9, 0xff]);
+    const corruption = random.below(20);
+    if (corruption === 0) return random.below(2) === 0 ? null : bytes.subarray(0, random.below(bytes.length));
+    if (corruption < 3) bytes[random.below(bytes.length)] = pick([0, 0x22, 0x2c, 0x5c, 0x7d, 0xe9, 0xff]);
     return bytes;
   };
   const path = () => [pick(NAMES), ...some(random.below(3), () => pick(NAMES))].join('.');

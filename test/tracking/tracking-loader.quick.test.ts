@@ -100,7 +100,7 @@ test('publishing ids come back from the snapshot, the deltas behind it and the W
   assert.deepEqual(Object.fromEntries(ids), { a: 1, b: 2, c: 3 });
 });
 
-test('a chunk that is not what the manifest says of it is damage', async () => {
+test('a chunk that is not what the manifest says of it is corruption', async () => {
   const stream = await FlushedStream.open();
   stream.log.append(['x']);
   stream.log.track([offset('a', 0)]);

@@ -62,7 +62,7 @@ test('a snapshot says what the log did up to the end of its slot generation, and
   assert.deepEqual([snapshot?.nextOffset, snapshot?.epoch], [1, 1]);
 });
 
-test('tracking that is damaged keeps nobody from opening, and an object store out of reach does', async () => {
+test('tracking that is corrupt keeps nobody from opening, and an object store out of reach does', async () => {
   const log = new FrameLog();
   log.append(['0']);
   log.truncate(0);

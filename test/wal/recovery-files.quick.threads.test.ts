@@ -74,12 +74,12 @@ describe('a slot file', () => {
     assert.deepEqual(recovered.slotGenerations, []);
   });
 
-  it('F2: is damaged when it is missing from a created store', async () => {
+  it('F2: is corrupt when it is missing from a created store', async () => {
     disk.removeSync(slotPath(1));
     await rejectsWith('ERR_MILLRACE_WAL_CORRUPT', 'F2', 1);
   });
 
-  it('F3: is damaged when any byte of its header has changed', async () => {
+  it('F3: is corrupt when any byte of its header has changed', async () => {
     const content = disk.contentOf(slotPath(2));
     for (let index = 0; index < SLOT_CHECKED_BYTES + 8; index += 1) {
       content[index]! ^= 0x10;
@@ -89,7 +89,7 @@ describe('a slot file', () => {
     await recover(disk);
   });
 
-  it('F3: is damaged when it is shorter than a header', async () => {
+  it('F3: is corrupt when it is shorter than a header', async () => {
     for (const length of [0, 1, 47]) {
       disk.put(slotPath(0), disk.contentOf(slotPath(0)).slice(0, length));
       await rejectsWith('ERR_MILLRACE_WAL_CORRUPT', 'F3', 0);
@@ -126,14 +126,14 @@ describe('a slot file', () => {
     await assert.rejects(recover(disk, { salvage: true }), { code: 'ERR_MILLRACE_FOREIGN_FILE' });
   });
 
-  it('F6: is damaged when it lies in the place of another', async () => {
+  it('F6: is corrupt when it lies in the place of another', async () => {
     const first = disk.contentOf(slotPath(0)).slice();
     disk.put(slotPath(0), disk.contentOf(slotPath(1)));
     disk.put(slotPath(1), first);
     await rejectsWith('ERR_MILLRACE_WAL_CORRUPT', 'F6', 0);
   });
 
-  it('F6: is damaged when it belongs to another lane or to a ring of another shape', async () => {
+  it('F6: is corrupt when it belongs to another lane or to a ring of another shape', async () => {
     const changes: ((view: DataView) => void)[] = [
       (view) => view.setUint16(6, 1, true),
       (view) => view.setUint32(12, 4, true),
@@ -149,7 +149,7 @@ describe('a slot file', () => {
     await recover(disk);
   });
 
-  it('F6: is damaged when it is shorter or longer than a slot', async () => {
+  it('F6: is corrupt when it is shorter or longer than a slot', async () => {
     const content = disk.contentOf(slotPath(0)).slice();
     for (const size of [64, 4096, content.length - 1, content.length + 1]) {
       const resized = new Uint8Array(size);

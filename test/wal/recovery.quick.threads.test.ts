@@ -30,7 +30,7 @@ import {
 let disk: SimulatedDisk;
 
 /** Flips one byte of the payload of the block at `position`. */
-function damageBlock(slotSequence: number, position: number): void {
+function corruptBlock(slotSequence: number, position: number): void {
   disk.contentOf(pathOfSlotGeneration(slotSequence))[position + BLOCK_HEADER_BYTES + 20]! ^= 1;
 }
 
@@ -59,7 +59,7 @@ interface Expected {
   readonly rule: string;
 }
 
-async function rejectsAsDamaged(
+async function rejectsAsCorrupt(
   expected: Expected,
   settings: Partial<LaneSettings> = {},
   said = new RegExp(`at ${expected.position} was acknowledged and is corrupt`),
@@ -93,7 +93,7 @@ describe('the place where a block is due', () => {
     assert.deepEqual([recovered.report.blocks, recovered.report.frames, recovered.report.records], [3, 3, 3]);
   });
 
-  it('B2: is damaged when the log begins with a later block', async () => {
+  it('B2: is corrupt when the log begins with a later block', async () => {
     const lane = await SteppedLane.open(disk);
     for (let slotGeneration = 0; slotGeneration < 4; slotGeneration += 1) {
       if (slotGeneration === 3) lane.producer.release(0);
@@ -114,7 +114,7 @@ describe('the place where a block is due', () => {
     });
   });
 
-  it('B2: may be damaged, or the manifest older, while a slot holds nothing later', async () => {
+  it('B2: may be corrupt, or the manifest older, while a slot holds nothing later', async () => {
     const lane = await SteppedLane.open(disk);
     for (const value of ['a', 'b']) {
       lane.batch(1, value);
@@ -122,22 +122,22 @@ describe('the place where a block is due', () => {
     }
     const settings = { flushed: { slotSequence: 0, blockSequence: -1 } };
     const place = { slotSequence: 1, position: FIRST_BLOCK_POSITION, blockSequence: 0, rule: 'B2' };
-    await rejectsAsDamaged(place, settings, /if the manifest is older than the WAL, restore the `manifest/);
+    await rejectsAsCorrupt(place, settings, /if the manifest is older than the WAL, restore the `manifest/);
   });
 
-  it('B3: is damaged when a later write of the slot generation found it durable', async () => {
+  it('B3: is corrupt when a later write of the slot generation found it durable', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a', 'b');
     lane.batch(1, 'c');
     for (const block of [0, 1]) {
-      damageBlock(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
-      await rejectsAsDamaged({
+      corruptBlock(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
+      await rejectsAsCorrupt({
         slotSequence: 0,
         position: FIRST_BLOCK_POSITION + block * PAGE_BYTES,
         blockSequence: block,
         rule: 'B3',
       });
-      damageBlock(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
+      corruptBlock(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
     }
     assert.deepEqual((await textAndEnd()).text, ['0:a', '1:b', '2:c']);
   });
@@ -161,16 +161,16 @@ describe('the place where a block is due', () => {
     assert.equal(recovered.released, -1);
   });
 
-  it('B5: is damaged when the next slot generation begins with a later block', async () => {
+  it('B5: is corrupt when the next slot generation begins with a later block', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a', 'b', 'c');
     lane.seal();
     lane.batch(1, 'd');
-    damageBlock(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
+    corruptBlock(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
     const position = FIRST_BLOCK_POSITION + 2 * PAGE_BYTES;
-    await rejectsAsDamaged({ slotSequence: 0, position, blockSequence: 2, rule: 'B5' });
-    damageBlock(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
-    await rejectsAsDamaged({ slotSequence: 0, position: position - PAGE_BYTES, blockSequence: 1, rule: 'B5' });
+    await rejectsAsCorrupt({ slotSequence: 0, position, blockSequence: 2, rule: 'B5' });
+    corruptBlock(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
+    await rejectsAsCorrupt({ slotSequence: 0, position: position - PAGE_BYTES, blockSequence: 1, rule: 'B5' });
   });
 
   it('B5: names the file of a slot generation that is gone as a whole', async () => {
@@ -186,7 +186,7 @@ describe('the place where a block is due', () => {
       content.fill(0, FIRST_BLOCK_POSITION);
       const place = { slotSequence: lost, position: FIRST_BLOCK_POSITION, blockSequence: lost, rule: 'B5' };
       // In front of all that is left, it may also have been flushed, and the manifest does not know it.
-      await rejectsAsDamaged(place, {}, lost === 0 ? either : undefined);
+      await rejectsAsCorrupt(place, {}, lost === 0 ? either : undefined);
       content.set(before);
     }
   });
@@ -199,11 +199,11 @@ describe('the place where a block is due', () => {
     assert.deepEqual(await textAndEnd(), { text: ['0:a'], endedBy: 'B6' });
   });
 
-  it('B6: cannot tell damage of the last acknowledged batch from a torn write', async () => {
+  it('B6: cannot tell corruption of the last acknowledged batch from a torn write', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a');
     lane.batch(1, 'b', 'c');
-    damageBlock(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
+    corruptBlock(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
     assert.deepEqual(await textAndEnd(), { text: ['0:a'], endedBy: 'B6' });
   });
 
@@ -219,7 +219,7 @@ describe('the place where a block is due', () => {
     ] as const;
     assert.deepEqual(
       decisions.map((facts) => decide(BLOCK_TABLE, facts)).map(({ label, then }) => `${label} ${then}`),
-      ['B1 accept', 'B2 damaged', 'B3 damaged', 'B4 generation-ends', 'B5 damaged', 'B6 log-ends'],
+      ['B1 accept', 'B2 corrupt', 'B3 corrupt', 'B4 generation-ends', 'B5 corrupt', 'B6 log-ends'],
     );
   });
 });
@@ -318,7 +318,7 @@ describe('a torn write', () => {
     assert.deepEqual(await textAndEnd(), { text: ['0:a', '1:b', '2:c'], endedBy: 'B6' });
   });
 
-  it('is not taken for damage when the next one, at the same sequences, is torn as well', async () => {
+  it('is not taken for corruption when the next one, at the same sequences, is torn as well', async () => {
     const lane = await SteppedLane.open(disk);
     for (const value of ['torn', 'phantom 1']) lane.block(1, value);
     tearNextWrite(lane, (page) => page === 1);
@@ -371,7 +371,7 @@ describe('a torn write', () => {
     assert.deepEqual((await textAndEnd(settings)).text, ['1:goes on']);
   });
 
-  it('cannot send the log far away with a header that is itself damaged', async () => {
+  it('cannot send the log far away with a header that is itself corrupt', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a');
     const view = new DataView(disk.contentOf(pathOfSlotGeneration(0)).buffer);
@@ -458,7 +458,7 @@ describe('a block', () => {
     });
   });
 
-  it('is held against its streams in a salvage too, when no damage explains a gap', async () => {
+  it('is held against its streams in a salvage too, when no corruption explains a gap', async () => {
     const lane = await SteppedLane.open(disk, { nextOffsets: new Map([[1, 5]]) });
     lane.batch(1, 'a');
     await assert.rejects(recover(disk, { salvage: true }), (error) => {

@@ -31,7 +31,7 @@ const SALVAGE = { salvage: true } as const;
 
 let disk: SimulatedDisk;
 
-function damage(slotSequence: number, position: number): void {
+function corrupt(slotSequence: number, position: number): void {
   disk.contentOf(pathOfSlotGeneration(slotSequence))[position + BLOCK_HEADER_BYTES + 20]! ^= 1;
 }
 
@@ -74,7 +74,7 @@ describe('a salvage', () => {
     disk = new SimulatedDisk({ directories: [DIRECTORY] });
   });
 
-  it('changes nothing where nothing is damaged', async () => {
+  it('changes nothing where nothing is corrupt', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 3);
     const plain = await recover(disk);
@@ -83,10 +83,10 @@ describe('a salvage', () => {
     assert.deepEqual(salvaged.recovered.report.damages, []);
   });
 
-  it('notes exactly the offsets of a damaged block, and keeps all later records', async () => {
+  it('notes exactly the offsets of a corrupt block, and keeps all later records', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 3);
-    damage(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
     await assert.rejects(recover(disk), { code: 'ERR_MILLRACE_WAL_CORRUPT' });
     assert.deepEqual(await salvage(), {
       text: { 1: ['0:a0', '2:a2'], 2: ['0:b0', '1:b1', '2:b2'] },
@@ -106,16 +106,16 @@ describe('a salvage', () => {
     for (const streamId of streams) lane.append(streamId, 'later');
     lane.producer.closeBlock();
     lane.drain();
-    damage(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
     const { text, lost } = await salvage();
     assert.deepEqual(lost, ['1:1-2', '2:1-3', '3:1-4', '4:1-5', '5:1-6']);
     assert.deepEqual(text[5], ['0:kept', '6:later']);
   });
 
-  it('covers blocks that were damaged next to each other, and several places of one slot generation', async () => {
+  it('covers blocks that were corrupted next to each other, and several places of one slot generation', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 6);
-    for (const block of [2, 3, 7]) damage(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
+    for (const block of [2, 3, 7]) corrupt(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
     assert.deepEqual(await salvage(), {
       text: { 1: ['0:a0', '2:a2', '3:a3', '4:a4', '5:a5'], 2: ['0:b0', '2:b2', '4:b4', '5:b5'] },
       lost: ['1:1-2', '2:1-2', '2:3-4'],
@@ -127,8 +127,8 @@ describe('a salvage', () => {
     writeTurns(lane, 2);
     lane.seal();
     writeTurns(lane, 1);
-    damage(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
-    damage(0, FIRST_BLOCK_POSITION + 3 * PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION + 3 * PAGE_BYTES);
     assert.deepEqual(await salvage(), { text: { 1: ['0:a0', '2:a0'], 2: ['0:b0', '2:b0'] }, lost: ['1:1-2', '2:1-2'] });
   });
 
@@ -155,7 +155,7 @@ describe('a salvage', () => {
     assert.deepEqual(await salvage(), { text: { 1: ['2:later'] }, lost: ['1:0-2'] });
   });
 
-  it('reads blocks behind a damaged header, in a cut file, and around pages that the disk cannot read', async () => {
+  it('reads blocks behind a corrupt header, in a cut file, and around pages that the disk cannot read', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 2);
     const intact = { 1: ['0:a0', '1:a1'], 2: ['0:b0', '1:b1'] };
@@ -180,7 +180,7 @@ describe('a salvage', () => {
     assert.deepEqual(recovered.report.lost, [{ streamId: 2, firstOffset: 0, nextOffset: 1 }]);
   });
 
-  it('repairs what it found damaged of the files when the lane is opened', async () => {
+  it('repairs what it found corrupt of the files when the lane is opened', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 2);
     disk.contentOf(slotPath(0)).fill(0xff, 0, PAGE_BYTES);
@@ -195,7 +195,7 @@ describe('a salvage', () => {
   it('never gives out an offset again that was lost', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 3);
-    damage(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
     const next = await SteppedLane.open(disk, SALVAGE);
     assert.equal(next.stream(1).nextOffset, 3);
     next.batch(1, 'more');
@@ -203,14 +203,14 @@ describe('a salvage', () => {
     assert.deepEqual(text[1], ['0:a0', '2:a2', '3:more']);
   });
 
-  it('is over once the damaged slot generations are flushed', async () => {
+  it('is over once the corrupt slot generations are flushed', async () => {
     for (const lostBlocks of [[2], [2, 3], [4, 5]]) {
       disk = new SimulatedDisk({ directories: [DIRECTORY] });
       const lane = await SteppedLane.open(disk);
       writeTurns(lane, 3);
       lane.seal();
       writeTurns(lane, 1);
-      for (const block of lostBlocks) damage(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
+      for (const block of lostBlocks) corrupt(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
       const { recovered } = await recover(disk, SALVAGE);
       const [first] = recovered.slotGenerations;
       assert.ok(first !== undefined);
@@ -231,7 +231,7 @@ describe('a salvage', () => {
     }
   });
 
-  it('does not take a dropped block of a torn write for the one behind the damage', async () => {
+  it('does not take a dropped block of a torn write for the one behind the corruption', async () => {
     const lane = await SteppedLane.open(disk);
     lane.batch(1, 'a', 'damaged');
     for (const value of ['torn', 'phantom']) lane.block(1, value);
@@ -244,11 +244,11 @@ describe('a salvage', () => {
     disk.losePower(survivingPages((_path, page) => page === 4));
     const next = await SteppedLane.open(disk);
     next.batch(1, 'b', 'c', 'd');
-    damage(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION + PAGE_BYTES);
     assert.deepEqual(await salvage(), { text: { 1: ['0:a', '2:b', '3:c', '4:d'] }, lost: ['1:1-2'] });
   });
 
-  it('finds room for the ranges of a large damage that show only behind a small one', async () => {
+  it('finds room for the ranges of a large corruption that show only behind a small one', async () => {
     const lane = await SteppedLane.open(disk);
     const streams = Array.from({ length: 200 }, (_, index) => index + 1);
     for (const streamId of streams) lane.append(streamId, 'x');
@@ -262,7 +262,7 @@ describe('a salvage', () => {
     lane.drain();
     const blocks = findBlocks(disk.contentOf(slotPath(0)), { lane: 0, storeId: STORE_ID });
     assert.equal(blocks.length, 4);
-    for (const index of [0, 2]) damage(0, blocks[index]!.position);
+    for (const index of [0, 2]) corrupt(0, blocks[index]!.position);
     const { text, lost } = await salvage();
     assert.equal(lost.length, 201);
     assert.deepEqual([text[1], text[200], text[501]], [['1:y'], ['1:y'], ['1:z']]);
@@ -281,7 +281,7 @@ describe('a salvage', () => {
   it('writes lost frames that cover offsets and hold no record', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 3);
-    damage(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION + 2 * PAGE_BYTES);
     const { recovered, ring } = await recover(disk, SALVAGE);
     const lost = [...recovered.frames].filter(({ header }) => header.kind === FRAME_KIND.lost);
     assert.deepEqual(
@@ -304,8 +304,8 @@ describe('a salvage', () => {
     lane.seal();
     lane.stream(1).epoch = 4;
     for (const value of ['kept', 'lost', 'kept']) lane.batch(1, value);
-    damage(0, FIRST_BLOCK_POSITION);
-    damage(2, FIRST_BLOCK_POSITION + PAGE_BYTES);
+    corrupt(0, FIRST_BLOCK_POSITION);
+    corrupt(2, FIRST_BLOCK_POSITION + PAGE_BYTES);
     const { recovered } = await recover(disk, { ...settings, ...SALVAGE });
     const epochs = [...recovered.frames].map(({ header }) => `${header.firstOffset} of epoch ${header.epoch}`);
     const expected = ['0 of epoch 3', '1 of epoch 3', '2 of epoch 4', '3 of epoch 4', '4 of epoch 4'];
@@ -320,7 +320,7 @@ describe('a salvage', () => {
     lane.truncate(1, 0);
     lane.batch(1, 'lost');
     lane.batch(1, 'f');
-    for (const block of [3, 6, 7]) damage(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
+    for (const block of [3, 6, 7]) corrupt(0, FIRST_BLOCK_POSITION + block * PAGE_BYTES);
     const { recovered } = await recover(disk, SALVAGE);
     const { lost, lostTruncations } = recovered.report;
     assert.deepEqual(lost, []);
@@ -344,7 +344,7 @@ describe('a salvage', () => {
     assert.deepEqual((await salvage()).text[1], ['0:a', '1:b', '2:c', '1:d', '2:e', '1:f', '2:g']);
   });
 
-  it('keeps every intact record, whichever acknowledged bytes are damaged', async () => {
+  it('keeps every intact record, whichever acknowledged bytes are corrupt', async () => {
     const block = fc.array(fc.tuple(fc.integer({ min: 1, max: 6 }), fc.integer({ min: 1, max: 3000 })), {
       minLength: 1,
       maxLength: 6,
@@ -354,7 +354,7 @@ describe('a salvage', () => {
       maxLength: 30,
     });
     await fc.assert(
-      fc.property(blocks, fc.array(fc.nat(), { minLength: 1, maxLength: 4 }), async (plan, damages) => {
+      fc.property(blocks, fc.array(fc.nat(), { minLength: 1, maxLength: 4 }), async (plan, corruptions) => {
         disk = new SimulatedDisk({ directories: [DIRECTORY] });
         const lane = await SteppedLane.open(disk);
         const written: string[][] = [];
@@ -381,13 +381,13 @@ describe('a salvage', () => {
         );
         fc.pre(places.length === written.length);
         const broken = new Set<number>();
-        for (const index of damages.map((number) => number % (places.length - 1))) {
+        for (const index of corruptions.map((number) => number % (places.length - 1))) {
           // With the beginning of a younger slot generation goes the proof of what lay in front of it: only alone.
           const provesOthers = places[index]!.position === FIRST_BLOCK_POSITION && places[index]!.slotSequence > 0;
           if (!provesOthers || broken.size === 0) broken.add(index);
           if (provesOthers) break;
         }
-        for (const index of broken) damage(places[index]!.slotSequence, places[index]!.position);
+        for (const index of broken) corrupt(places[index]!.slotSequence, places[index]!.position);
         const { recovered, ring } = await recover(disk, SALVAGE);
         const found = [...recoveredText(ring, recovered)].flatMap(([streamId, lines]) =>
           lines.map((line) => `${streamId}/${line}`),
@@ -404,7 +404,7 @@ describe('a salvage', () => {
   it('refuses without being asked for', async () => {
     const lane = await SteppedLane.open(disk);
     writeTurns(lane, 3);
-    damage(0, FIRST_BLOCK_POSITION);
+    corrupt(0, FIRST_BLOCK_POSITION);
     await assert.rejects(recover(disk), (error) => isMillraceError(error, 'ERR_MILLRACE_WAL_CORRUPT'));
   });
 });

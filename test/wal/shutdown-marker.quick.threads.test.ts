@@ -76,9 +76,9 @@ test('a marker with any bit flipped, or cut at any length, is not believed', asy
     await writeShutdownMarker(place, { start, flushed });
     const whole = readFileSync(path);
     for (let bit = 0; bit < whole.length * 8; bit += 1) {
-      const damaged = Buffer.from(whole);
-      damaged[bit >>> 3] = (damaged[bit >>> 3] as number) ^ (1 << (bit & 7));
-      writeFileSync(path, damaged);
+      const corrupted = Buffer.from(whole);
+      corrupted[bit >>> 3] = (corrupted[bit >>> 3] as number) ^ (1 << (bit & 7));
+      writeFileSync(path, corrupted);
       assert.equal(await takeShutdownMarker(place, flushed), undefined, `bit ${bit}`);
     }
     for (let length = 0; length < whole.length; length += 1) {

@@ -49,7 +49,7 @@ for (const compression of ['never', 'always'] as const) {
   });
 }
 
-test('a block behind megabytes of damage still shows that the log is corrupt', async (t) => {
+test('a block behind megabytes of corruption still shows that the log is corrupt', async (t) => {
   const disk = await killed(t, [10, 4 * MIB, 10], 'never');
   const file = disk.openSync(LOG, { access: 'write' });
   file.writeSync(new Uint8Array(4 * KIB), 0, 4 * KIB, 8 * KIB);

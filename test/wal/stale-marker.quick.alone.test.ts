@@ -91,10 +91,10 @@ for (const block of [0, 2]) {
       const dir = await killedRun('a', numbered(6));
       assert.deepEqual(await problemsOf(dir), []);
       const at = (block + 1) * PAGE_BYTES;
-      const damaged = readFileSync(join(dir, SLOT)).fill(byte, at + from, at + to);
-      writeFileSync(join(dir, SLOT), damaged);
+      const corrupted = readFileSync(join(dir, SLOT)).fill(byte, at + from, at + to);
+      writeFileSync(join(dir, SLOT), corrupted);
       await assert.rejects(folder.open({ dir }), { code: 'ERR_MILLRACE_WAL_CORRUPT' });
-      assert.ok(readFileSync(join(dir, SLOT)).equals(damaged));
+      assert.ok(readFileSync(join(dir, SLOT)).equals(corrupted));
       cpSync(folder.path(MARKER), join(dir, MARKER));
       const store = await folder.open({ dir, salvage: true });
       assert.deepEqual(await read(store, 'a'), ['old', ...numbered(6).toSpliced(block, 1)]);

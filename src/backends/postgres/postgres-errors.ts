@@ -42,7 +42,7 @@ const LOST = new Set(['57P01', '57P02', '57P03', '25P03']);
 const REFUSALS = /^(28|3D|3F|42|21|22|54|23|27|44|09|2F|38|39|P0|XX001|XX002)/;
 /** Before the first connection only these pass: connections, transactions, resources, locks, operators, the disk. */
 const PASSING_CLASSES = new Set(['08', '25', '40', '53', '55', '57', '58']);
-/** A standby that a failover has led to, and trouble inside the server that is no damage. */
+/** A standby that a failover has led to, and trouble inside the server that is not corruption. */
 const PASSING_STATES = new Set(['0A000', 'XX000']);
 /** Driver errors that no waiting cures, by the beginning of their message. */
 const HOPELESS_MESSAGES = ['SASL', 'The server does not support SSL', 'Unknown authenticationOk', 'Invalid '];

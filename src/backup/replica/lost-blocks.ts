@@ -7,7 +7,7 @@ import { nameOf } from '../target/catalogue.ts';
 import type { FileSystem } from '../../base/file-system.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
-import type { Damage } from '../../wal/log-walk.ts';
+import type { Corruption } from '../../wal/log-walk.ts';
 import { descriptorOf } from '../backup-target.ts';
 import { forgetPoints, Lineage } from '../lineage.ts';
 import { readSentMarker, writeSentMarker } from '../sent-marker.ts';
@@ -18,7 +18,7 @@ export async function checkSentBlocks(
   fileSystem: FileSystem,
   root: string,
   replica: ReplicaSettings | undefined,
-  { blocks, damages }: { readonly blocks: number; readonly damages: readonly Damage[] },
+  { blocks, damages }: { readonly blocks: number; readonly damages: readonly Corruption[] },
 ): Promise<void> {
   const marker = attempt(() => readSentMarker(fileSystem, root));
   if (marker === undefined) return;

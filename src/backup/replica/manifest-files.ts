@@ -35,7 +35,7 @@ export async function sendManifest(
     const handle = await environment.fileSystem.open(path, { access: 'read' });
     return use(new FileWindow(handle, size)).finally(() => handle.close());
   };
-  /** The store does not read its files again, so it would not notice that the disk has damaged them. */
+  /** The store does not read its files again, so it would not notice that the disk has corrupted them. */
   const verify = async (kind: ManifestFileKind, file: FileWindow, from: ChainEnd): Promise<ChainEnd> => {
     let end = from;
     while (end.position < file.size) {

@@ -78,7 +78,7 @@ export async function chooseBackup(place: BackupPlace, number: number | undefine
 export async function chooseByTime(place: BackupPlace, at: number): Promise<BackupHead> {
   const numbers = await listBackups(place.objects);
   let [found, later]: (BackupHead | undefined)[] = [];
-  const damages = new Map<number, unknown>();
+  const corruptions = new Map<number, unknown>();
   for (let [low, high] = [0, numbers.length]; low < high;) {
     const middle = (low + high) >>> 1;
     const number = numbers[middle] as number;
@@ -86,14 +86,14 @@ export async function chooseByTime(place: BackupPlace, at: number): Promise<Back
       .catch(unlessPruned)
       .catch((error: unknown) => {
         unlessCorrupt(error);
-        damages.set(number, error);
+        corruptions.set(number, error);
       });
     if (head === undefined) high -= numbers.splice(middle, 1).length;
     else if (head.createdAt <= at) [found, low] = [head, middle + 1];
     else [later, high] = [head, middle];
   }
   // A corrupt head matters only if it may be the one that was asked for.
-  for (const [number, error] of damages)
+  for (const [number, error] of corruptions)
     if (number > (found?.number ?? 0) && number < (later?.number ?? Infinity)) throw error;
   if (found !== undefined) return found;
   const what =

@@ -16,7 +16,7 @@ const KEY = /^backups\/options\/([0-9]{16})\.options$/;
 /** The last line shows that a note is whole. */
 const END = 'end\n';
 const NOTE = /^((?:\w+=[\w.+-]*\n)*)end\n$/;
-/** Stands for a damaged note. It is invalid, so commands compact nothing until the options are given again. */
+/** Stands for a corrupt note. It is invalid, so commands compact nothing until the options are given again. */
 const UNKNOWN = 'tombstoneRetention=unknown\n';
 
 /** Lines of `name=number`. A restore by number needs no right to list the target. */

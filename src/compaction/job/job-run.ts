@@ -135,7 +135,7 @@ class JobRun {
     }
   }
 
-  /** A deadline or a full disk deletes an input that died during the job: that is no damage. */
+  /** A deadline or a full disk deletes an input that died during the job: that is not corruption. */
   async #hasDeadInput(): Promise<boolean> {
     const keys = this.#job.inputs.map(({ key }) => key);
     const classes = await this.#environment.coordinator.classifyKeys(keys).catch(() => []);

@@ -1,4 +1,4 @@
-/** Objects whose jobs have failed: they rest, longer each time, so that one damaged object does not stop all others. */
+/** Objects whose jobs have failed: they rest, longer each time, so that one corrupt object does not stop all others. */
 import type { Clock } from '../../base/clock.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';

@@ -45,7 +45,7 @@ export interface RewriteEnvironment {
 
 /**
  * Writes the outputs of a job. When it rejects, nothing of it is left in the object store, and the inputs are as they
- * were. `ERR_MILLRACE_OBJECT_NOT_FOUND`, `ERR_MILLRACE_SEGMENT_CORRUPT`: an input is missing or damaged.
+ * were. `ERR_MILLRACE_OBJECT_NOT_FOUND`, `ERR_MILLRACE_SEGMENT_CORRUPT`: an input is missing or corrupt.
  * `ERR_MILLRACE_ABORTED`: the job was cancelled.
  */
 export async function runRewriteJob(

@@ -62,7 +62,7 @@ function encodeMarker(
 
 /**
  * The marker for the log of a number. `undefined`: there is none, as of a store that was never closed, it is of another
- * log, or it is damaged, which costs nothing but what it would have told.
+ * log, or it is corrupt, which costs nothing but what it would have told.
  */
 export async function readCloseMarker(
   { fileSystem, directory, storeId }: ManifestPlace,

@@ -14,7 +14,7 @@ export function corrupt(file: string, position: number, what: string, cause?: un
   );
 }
 
-/** A sound block whose content contradicts itself or the blocks before: as bad as a damaged one. */
+/** A sound block whose content contradicts itself or the blocks before: as bad as a corrupt one. */
 export function contentFailure(file: string, position: number, error: unknown): unknown {
   if (!(error instanceof PayloadError) && !(error instanceof AssertionError)) return error;
   return corrupt(file, position, error.message, error);

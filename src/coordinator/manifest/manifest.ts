@@ -261,7 +261,7 @@ async function startLog(
     await inSlices(visit(events, 2, (event) => log.addSmall(event)));
     await log.append();
     const revised = log.end.previous;
-    // Damage to a last block would pass for a torn write.
+    // Corruption of a last block would pass for a torn write.
     log.begin(now);
     await log.append();
     return { log, revised };

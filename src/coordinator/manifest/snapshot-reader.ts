@@ -1,4 +1,4 @@
-/** Reads a snapshot back. It was synced before anything named it: any damage is an error. */
+/** Reads a snapshot back. It was synced before anything named it: any corruption is an error. */
 import { Slicer } from '../../base/slices.ts';
 import { oldSpaceBytes } from '../../limits/heap.ts';
 import type { State } from '../state/state.ts';

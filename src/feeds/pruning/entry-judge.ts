@@ -93,7 +93,7 @@ async function keepExpiries({ coordinator, spend }: Judging, entries: readonly E
   }
 }
 
-/** The first chunk of the run with records that reaches beyond `from`. The job that takes a damaged run reports it. */
+/** The first chunk of the run with records that reaches beyond `from`. The job that takes a corrupt run reports it. */
 export async function chunkFrom(
   { segments, spend }: Judging,
   run: FoundRun,

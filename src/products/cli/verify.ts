@@ -39,8 +39,8 @@ async function verify(dir: string | undefined, options: StoreOptions): Promise<v
   const log = await store.inspectLog();
   const more = { unflushedRecords: unflushedTotal(log.unflushed), overdueBytes: report.overdueBytes ?? 0 };
   await printVerified({ ...report, problems: [...report.problems, ...log.problems] }, options.json === true, more);
-  const isDamaged = report.problems.length > 0 && report.problems.every(({ unchecked }) => !unchecked);
-  if (!options.json && isDamaged && (await missingObjectOf(store)) !== undefined) {
+  const isCorrupt = report.problems.length > 0 && report.problems.every(({ unchecked }) => !unchecked);
+  if (!options.json && isCorrupt && (await missingObjectOf(store)) !== undefined) {
     note('the oldest segments are missing: if they are stored elsewhere, set --objects to their location', false);
   }
 }

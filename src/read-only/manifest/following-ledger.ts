@@ -285,7 +285,7 @@ async function advance({ replay }: FollowedManifest, limit: number, gate?: State
     await replay.advance(limit, gate);
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
-    // A block caught half written looks damaged once its successor is there; by now it is whole, or it is damaged.
+    // A block caught half written looks corrupt once its successor is there; by now it is whole, or it is corrupt.
     await replay.advance(limit, gate);
   }
 }

@@ -35,7 +35,7 @@ interface Finding {
 
 const FILE_PROBLEMS: Readonly<Record<Exclude<FileDecision, 'use'>, string>> = {
   create: 'missing',
-  damaged: 'missing or corrupt',
+  corrupt: 'missing or corrupt',
   'too-new': 'written by a newer millrace',
   foreign: 'belongs to another store',
 };
@@ -56,7 +56,7 @@ export class LiveLane {
   constructor(place: LanePlace, memory: 'ring' | 'slots' = 'ring') {
     const { fileSystem, directory, lane } = place;
     const geometry = existingGeometry(fileSystem, directory, lane);
-    if (geometry === undefined) throw fileError(join(directory, slotFileName(lane, 0)), 'F3', 'damaged');
+    if (geometry === undefined) throw fileError(join(directory, slotFileName(lane, 0)), 'F3', 'corrupt');
     this.#place = place;
     this.lane = lane;
     this.geometry = geometry;
@@ -138,7 +138,7 @@ export class LiveLane {
       const walk = await inSlices(walkLog(slotGenerationsOf(usable, flushed.slotSequence), flushed.blockSequence + 1));
       const images = new Map(usable.flatMap((all, index) => all.map((block) => [block, this.slots[index]?.image])));
       for (const block of walk.blocks) walkBlock((images.get(block) as Image).bytes, block, visit);
-      const blocks = walk.damages.map(({ slotSequence, blockSequence, position, label }) => ({
+      const blocks = walk.corruptions.map(({ slotSequence, blockSequence, position, label }) => ({
         file: slotFileName(this.lane, slotIndexOf(this.geometry, slotSequence)),
         problem: `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label})`,
       }));

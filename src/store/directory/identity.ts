@@ -32,7 +32,7 @@ export function hasIdentity(fileSystem: FileSystem, directory: string): boolean 
   return fileSystem.statSync(join(directory, STORE_FILE)) !== undefined;
 }
 
-/** The id in `STORE`; `undefined` when the store was never created. Throws a coded error on damage. */
+/** The id in `STORE`; `undefined` when the store was never created. Throws a coded error on corruption. */
 export function readIdentity(fileSystem: FileSystem, directory: string): Uint8Array | undefined {
   return readStoreFile(fileSystem, directory)?.slice(STORE_ID_AT, STORE_ID_AT + STORE_ID_BYTES);
 }

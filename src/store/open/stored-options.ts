@@ -79,7 +79,7 @@ function merged(settings: Settings, text: string): { options: CompactionOptions;
   const stored = changes === null ? {} : optionsIn(text);
   const all = { ...stored, ...changes, ...tuning?.changes };
   if (tuning !== undefined || fit(all, memory)) return { options: all, displaced: [] };
-  // A damaged value is no conflict, and its default could drop what should stay.
+  // A corrupt value is no conflict, and its default could drop what should stay.
   if (Object.values(all).some(Number.isNaN) || Object.keys(changes ?? {}).length === 0)
     return { options: all, displaced: [] };
   const options: Record<string, unknown> = { ...changes };

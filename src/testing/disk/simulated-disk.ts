@@ -108,7 +108,7 @@ export class SimulatedDisk implements FileSystem {
     this.#nodes = reachable(new Losses(this.#nodes).after(survival));
   }
 
-  /** The bytes of a file, to be damaged in place until the file is written to. */
+  /** The bytes of a file, to be corrupted in place until the file is written to. */
   contentOf(path: string): Uint8Array {
     const node = this.#changing(this.#existing({ operation: 'read', path }));
     const content = new Uint8Array(Math.ceil(node.size / PAGE_BYTES) * PAGE_BYTES);

@@ -9,7 +9,7 @@ import { served, type ServedStore } from '../../server/server-fixture.ts';
 import { atEnd } from '../../support/at-end.ts';
 import { until } from '../../support/child-processes.ts';
 import { finished, nextLines } from '../cli-process.ts';
-import { filesOf, flipByte } from '../damage.ts';
+import { filesOf, flipByte } from '../corruption.ts';
 import { proxiedStream, remoteStream, startCommand } from './remote-fixture.ts';
 
 const VALUES = Array.from({ length: 200 }, (_, index) => `é ${index}`);

@@ -240,7 +240,7 @@ describe('feeds in PostgreSQL', { skip: 'missing' in programs && programs.missin
     );
   });
 
-  test('verify finds damaged and missing pages, a changed prefix and a feed without an index', async (t) => {
+  test('verify finds corrupt and missing pages, a changed prefix and a feed without an index', async (t) => {
     const { schema, first } = await prepare(t);
     await declare(first);
     for (let count = 0; count < 4; count += 1) await append(first, [1]);

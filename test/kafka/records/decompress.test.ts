@@ -38,12 +38,12 @@ for (const { name, codec, bytes } of COMPRESSED_SAMPLES) {
     await assert.rejects(decode(codec, bytes.subarray(0, -1)), MALFORMED);
   });
 
-  it(`decodes or refuses damaged ${name}`, async () => {
+  it(`decodes or refuses corrupt ${name}`, async () => {
     const random = new SeededRandom(1);
     for (let round = 0; round < 200; round += 1) {
-      const damaged = Buffer.from(bytes);
-      damaged[random.below(1 + random.below(bytes.length))] = random.below(256);
-      await decode(codec, damaged).catch((error: unknown) => assert.ok(error instanceof KafkaError, String(error)));
+      const corrupted = Buffer.from(bytes);
+      corrupted[random.below(1 + random.below(bytes.length))] = random.below(256);
+      await decode(codec, corrupted).catch((error: unknown) => assert.ok(error instanceof KafkaError, String(error)));
     }
   });
 }

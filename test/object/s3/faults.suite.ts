@@ -192,7 +192,7 @@ function lostReplyTests(fixture: Fixture): void {
 }
 
 function readFaultTests(fixture: Fixture): void {
-  test('a whole object changed on the way is read again; one that stays changed is damage', async () => {
+  test('a whole object changed on the way is read again; one that stays changed is corruption', async () => {
     const { store, direct } = open(fixture);
     await putObject(direct, 'k', patternBytes(500));
     fixture.proxy.plan(first(1, { kind: 'flip', at: 77 }, isAny));

@@ -3,7 +3,7 @@ import { after, before, describe, test } from 'node:test';
 import { objectStoreContract } from '../../../src/testing/object-store-contract.ts';
 import { whyNoCeph, startCeph, type S3Server } from '../../support/ceph-server.ts';
 import { s3BackupSuite } from './backup.suite.ts';
-import { s3DamageSuite } from './damage.suite.ts';
+import { s3CorruptionSuite } from './corruption.suite.ts';
 import { s3FaultSuite } from './faults.suite.ts';
 import { s3PermissionSuite } from './permissions.suite.ts';
 import { s3ProviderSuite } from './providers.suite.ts';
@@ -41,7 +41,7 @@ if (obstacle !== undefined) {
     s3RefusalSuite(server);
     s3BackupSuite(server);
     s3ReplicaSuite(server);
-    s3DamageSuite(server);
+    s3CorruptionSuite(server);
     s3SecretSuite(server);
     s3PermissionSuite(server);
     s3ProviderSuite(server);

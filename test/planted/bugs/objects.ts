@@ -110,10 +110,10 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     file: 'src/backup/target/copy-job.ts',
     source: `const expected = { objectKey, storeId, checksum:`,
     replacement: `const expected = { objectKey, storeId, ignored:`,
-    breaks: 'a restored store has what was backed up, or the restore says what is damaged',
+    breaks: 'a restored store has what was backed up, or the restore says what is corrupt',
     caughtBy: test(
       'backup/copy-job',
-      'a sound segment of another time, or a damaged one, under the same key is no copy of it',
+      'a sound segment of another time, or a corrupt one, under the same key is no copy of it',
     ),
   },
   {

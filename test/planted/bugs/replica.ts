@@ -5,7 +5,7 @@ const TENURE = 'src/backup/replica/tenure.ts';
 const RIVALS = 'replica/rivals';
 const DEPLOYS = 'replica/deploys';
 const deploys = 'a deploy loses no acknowledged change';
-const breaks = 'a second writer or an older copy cannot damage the history of a replica';
+const breaks = 'a second writer or an older copy cannot corrupt the history of a replica';
 
 export const REPLICA_BUGS: readonly PlantedBug[] = [
   {

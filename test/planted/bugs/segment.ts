@@ -1,7 +1,7 @@
 /** Bugs of readers: what they believe of bytes that come from a disk or a network. */
 import { type PlantedBug, test } from '../bug.ts';
 
-const DAMAGE = 'damage is an error that names the place, and is never returned as data';
+const CORRUPTION = 'corruption is an error that names the place, and is never returned as data';
 const BOMB = 'no claimed length is believed before it was held against what can be there';
 
 export const SEGMENT_BUGS: readonly PlantedBug[] = [
@@ -10,16 +10,16 @@ export const SEGMENT_BUGS: readonly PlantedBug[] = [
     file: 'src/segment/chunk-reader.ts',
     source: `  if (checksum !== found) {`,
     replacement: `  if (checksum !== found && checksum === 0n) {`,
-    breaks: DAMAGE,
-    caughtBy: test('segment/damage', 'is noticed wherever a byte changes, padding included'),
+    breaks: CORRUPTION,
+    caughtBy: test('segment/corruption', 'is noticed wherever a byte changes, padding included'),
   },
   {
     name: 'footer checksum skipped',
     file: 'src/segment/footer-parser.ts',
     source: `  if (found !== place.checksum) {`,
     replacement: `  if (found !== place.checksum && found === 0n) {`,
-    breaks: DAMAGE,
-    caughtBy: test('segment/damage', 'is noticed in a part of the footer that nothing else depends on'),
+    breaks: CORRUPTION,
+    caughtBy: test('segment/corruption', 'is noticed in a part of the footer that nothing else depends on'),
   },
   {
     name: 'chunk not held against the index',
@@ -27,7 +27,7 @@ export const SEGMENT_BUGS: readonly PlantedBug[] = [
     source: `if (chunk.position === position && chunk.bytes.length === bytes && stored === checksum) return;`,
     replacement: `if (chunk.position === position) return;`,
     breaks: 'a valid chunk of another time or length is not taken for the one that the footer names',
-    caughtBy: test('segment/damage', 'shows when a chunk is valid but of another time'),
+    caughtBy: test('segment/corruption', 'shows when a chunk is valid but of another time'),
   },
   {
     name: 'chunk not bound to its object',
@@ -35,7 +35,7 @@ export const SEGMENT_BUGS: readonly PlantedBug[] = [
     source: `  return xxh64(Buffer.from(flat(objectKey), 'utf8'));`,
     replacement: `  return 0n;`,
     breaks: 'a valid chunk of another object is not taken for one of this',
-    caughtBy: test('segment/damage', 'shows in a scan when an intact chunk was written for another object'),
+    caughtBy: test('segment/corruption', 'shows in a scan when an intact chunk was written for another object'),
   },
   {
     name: 'chunk index not held against its run',

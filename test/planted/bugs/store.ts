@@ -3,7 +3,7 @@ import { type PlantedBug, test } from '../bug.ts';
 
 const BACKUP = 'src/backup/target/backup.ts';
 const LANES = 'src/store/producers';
-const RESTORED = 'a restored store has what was backed up, or the restore says what is damaged';
+const RESTORED = 'a restored store has what was backed up, or the restore says what is corrupt';
 
 export const STORE_BUGS: readonly PlantedBug[] = [
   {

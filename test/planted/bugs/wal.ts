@@ -82,16 +82,16 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     file: 'src/wal/scan.ts',
     source: `seed) !== header.checksum) return undefined;`,
     replacement: `seed) === 0n) return undefined;`,
-    breaks: 'damage is never returned as data, and a torn write never taken for a whole one',
+    breaks: 'corruption is never returned as data, and a torn write never taken for a whole one',
     caughtBy: test('wal/recovery', 'does not pass when any of its bytes has changed'),
   },
   {
-    name: 'damage in the middle taken for a torn end',
+    name: 'corruption in the middle taken for a torn end',
     file: 'src/wal/recovery-table.ts',
-    source: `{ label: 'B3', when: (b) => b.durableBehind, then: 'damaged' }`,
+    source: `{ label: 'B3', when: (b) => b.durableBehind, then: 'corrupt' }`,
     replacement: `{ label: 'B3', when: (b) => b.durableBehind, then: 'log-ends' }`,
-    breaks: 'damage of what was acknowledged is reported, not cut off',
-    caughtBy: test('wal/recovery', 'B3: is damaged when a later write of the slot generation found it durable'),
+    breaks: 'corruption of what was acknowledged is reported, not cut off',
+    caughtBy: test('wal/recovery', 'B3: is corrupt when a later write of the slot generation found it durable'),
   },
   {
     name: 'stale blocks of a recycled slot accepted',
@@ -131,7 +131,7 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     source: `    marker.sound &&
 `,
     replacement: '',
-    breaks: 'a damaged file is not believed',
+    breaks: 'a corrupt file is not believed',
     caughtBy: test('wal/shutdown-marker', 'a marker with any bit flipped, or cut at any length, is not believed'),
   },
   {

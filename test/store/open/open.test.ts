@@ -357,7 +357,7 @@ test('files of another store are known for what they are', async (t) => {
   assert.equal((await collect((await (await folder.open()).stream('a')).read())).length, 100);
 });
 
-test('a missing or damaged segment is an error of the read that meets it, and of verify, not of opening', async (t) => {
+test('a missing or corrupt segment is an error of the read that meets it, and of verify, not of opening', async (t) => {
   const folder = new StoreFolder(t);
   await storeWithRecords(folder);
   const names = readdirSync(folder.path('objects'), { recursive: true, encoding: 'utf8' });

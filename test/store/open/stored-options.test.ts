@@ -38,7 +38,7 @@ test("only those that contradict a program's options give way, and the program s
   assert.match(warnings().join(), /forgotten compaction\.targetBytes,/);
 });
 
-test('damaged ones keep out a writer that does not replace them', async (t) => {
+test('corrupt ones keep out a writer that does not replace them', async (t) => {
   const folder = new StoreFolder(t);
   await optionsAfter(folder);
   writeFileSync(folder.path('manifest', 'COMPACTION-OPTIONS'), 'tombstoneRetention=\n');

@@ -1,4 +1,4 @@
-/** Opening a store whose WAL is damaged, when its owner says so. */
+/** Opening a store whose WAL is corrupt, when its owner says so. */
 import assert from 'node:assert/strict';
 import { closeSync, cpSync, openSync, renameSync, rmSync, truncateSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -41,7 +41,7 @@ function overwrite(path: string, position: number, bytes: Uint8Array): void {
   closeSync(file);
 }
 
-test('a damaged block is refused by name, skipped by a salvage, and its offsets are never given out again', async (t) => {
+test('a corrupt block is refused by name, skipped by a salvage, and its offsets are never given out again', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   // The second slot generation lies in slot 1; its fourth block holds record 8 of both streams.
@@ -134,7 +134,7 @@ for (const [what, harm] of Object.entries(FILE_HARMS)) {
   });
 }
 
-test('a salvage of an undamaged store is an ordinary opening', async (t) => {
+test('a salvage of an intact store is an ordinary opening', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   const store = await folder.open({ wal: WAL, salvage: true });
@@ -143,7 +143,7 @@ test('a salvage of an undamaged store is an ordinary opening', async (t) => {
   assert.deepEqual(await texts((await store.stream('b')).read()), numbered(13));
 });
 
-test('a salvage and another geometry in one go lose no more than the damage', async (t) => {
+test('a salvage and another geometry in one go lose no more than the corruption', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   await killedStore(folder);
   overwrite(folder.path('wal', 'lane-000-slot-001.wal'), 4 * 4096 + 100, Buffer.alloc(8, 0xee));
@@ -154,7 +154,7 @@ test('a salvage and another geometry in one go lose no more than the damage', as
   assert.equal(await (await store.stream('a')).append('record 13'), 13);
 });
 
-test('a manifest out of an older backup is called older than the log, and nothing is called damaged or a bug', async (t) => {
+test('a manifest out of an older backup is called older than the log, and nothing is called corrupt or a bug', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   const stale = join(folder.parent, 'stale');
   await killedAfter(folder, async (store) => {
@@ -187,7 +187,7 @@ test('a backward read goes on behind salvaged offsets that are in no segment yet
     const stream = await store.stream('a');
     for (let offset = 0; offset < 4; offset += 1) await stream.append(Buffer.alloc(6_000));
   });
-  // Each block takes two pages, and its frame exceeds a first backward read. The third is damaged.
+  // Each block takes two pages, and its frame exceeds a first backward read. The third is corrupt.
   overwrite(folder.path('wal', SLOT_0), 5 * 4096 + 100, Buffer.alloc(8, 0xee));
   const stream = await (await folder.open({ wal: WAL, salvage: true })).stream('a');
   const reads = [3, 2].map((from) => collect(stream.read({ reverse: true, from })));
@@ -195,7 +195,7 @@ test('a backward read goes on behind salvaged offsets that are in no segment yet
   assert.deepEqual(offsets, ['3,1,0', '1,0']);
 });
 
-test('whichever block is damaged, a feed has the salvaged records of its streams at their positions', async (t) => {
+test('whichever block is corrupt, a feed has the salvaged records of its streams at their positions', async (t) => {
   const folder = new StoreFolder(t, SINGLE_THREAD);
   const sightings = new Sightings();
   await killedAfter(folder, async (store) => {

@@ -26,7 +26,7 @@ export interface FileDump {
 export interface Dumper {
   readonly kind: string;
   readonly magic: { readonly position: number; readonly value: number };
-  /** Damage is reported in the dump; throws when nothing can be told at all. */
+  /** Corruption is reported in the dump; throws when nothing can be told at all. */
   dump(input: InputFile, options: DumpOptions): Promise<FileDump>;
 }
 

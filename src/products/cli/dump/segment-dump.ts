@@ -45,7 +45,7 @@ async function dump(input: InputFile): Promise<FileDump> {
   };
 }
 
-/** One damaged chunk hides none of the others. */
+/** One corrupt chunk hides none of the others. */
 async function attempt(problems: string[], check: () => Promise<unknown>): Promise<void> {
   try {
     await check();

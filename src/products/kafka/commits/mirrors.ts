@@ -31,7 +31,7 @@ export async function removeMirror(topics: TopicLookup, commit: Commit): Promise
     const stream = await partitionOf(topics, commit);
     if (!(await isApplications(stream, commit))) await stream.deleteOffset(commit.group, { durable: true });
   } catch (error) {
-    // Otherwise the partition is gone or damaged, which those who use it are told.
+    // Otherwise the partition is gone or corrupt, which those who use it are told.
     if (isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE')) throw error;
   }
 }

@@ -1,4 +1,4 @@
-/** Finds files of a store and damages them. */
+/** Finds files of a store and corrupts them. */
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -22,7 +22,7 @@ import {
   writeSegment,
 } from './fixture.ts';
 
-/** All that is wrong with a segment; damage that stops the opening is one problem. */
+/** All that is wrong with a segment; corruption that stops the opening is one problem. */
 async function problemsOf(content: Uint8Array, expected = EXPECTED): Promise<readonly MillraceError[]> {
   const { problems } = await verifySegment(new MemorySource(content), expected);
   for (const problem of problems) assert.equal(problem.kind, 'corrupt');
@@ -39,7 +39,7 @@ async function openError(content: Uint8Array, expected: ExpectedSegment = EXPECT
   return assert.fail('the segment opened');
 }
 
-describe('damage to a segment', () => {
+describe('corruption of a segment', () => {
   before(loadChecksum);
 
   it('shows in a scan when an intact chunk was written for another object', async () => {
@@ -127,10 +127,10 @@ describe('damage to a segment', () => {
     const content = await smallSegment();
     const { footer } = await SegmentReader.open(new MemorySource(content), EXPECTED);
     for (let index = 0; index < footer.chunks; index += 1) {
-      const damaged = Buffer.from(content);
+      const corrupted = Buffer.from(content);
       const { position } = footer.chunk(index);
-      damaged.writeUInt8(damaged.readUInt8(position + 30) ^ 1, position + 30);
-      const report = await verifySegment(new MemorySource(damaged), EXPECTED);
+      corrupted.writeUInt8(corrupted.readUInt8(position + 30) ^ 1, position + 30);
+      const report = await verifySegment(new MemorySource(corrupted), EXPECTED);
       assert.equal(report.chunks, footer.chunks - 1);
       assert.deepEqual(
         report.problems.map(({ details }) => details.position),
@@ -199,7 +199,7 @@ describe('the identity of a segment', () => {
     assert.equal(reader.footer.createdAt, FACTS.createdAt);
   });
 
-  it('includes the version: a newer one is not damage', async () => {
+  it('includes the version: a newer one is not corruption', async () => {
     const inTail = await smallSegment();
     inTail.writeUInt16LE(3, inTail.length - TAIL_BYTES + TAIL_FIELD.version);
     assert.equal((await openError(inTail)).code, 'ERR_MILLRACE_FORMAT_TOO_NEW');

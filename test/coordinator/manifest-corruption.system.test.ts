@@ -1,4 +1,4 @@
-/** Torn writes lose what was never acknowledged; damage is found, or is where nothing is believed. */
+/** Torn writes lose what was never acknowledged; corruption is found, or is where nothing is believed. */
 import assert from 'node:assert/strict';
 import { before, suite, test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
@@ -56,7 +56,7 @@ const DETECTED = new Set<unknown>([
   'ERR_MILLRACE_FORMAT_TOO_NEW',
 ]);
 
-suite('manifest damage', () => {
+suite('manifest corruption', () => {
   let recorded: Recorded;
   before(async () => {
     recorded = await record();
@@ -203,7 +203,7 @@ suite('manifest damage', () => {
     }
   });
 
-  test('a marker that is damaged, cut or gone costs nothing but what it would have told', async () => {
+  test('a marker that is corrupt, cut or gone costs nothing but what it would have told', async () => {
     const fileSystem = recorded.fileSystem.copy();
     const state = await dumpOf(fileSystem);
     const marker = fileSystem.contentOf(CLOSE_MARKER_PATH).slice();
@@ -239,7 +239,7 @@ suite('manifest damage', () => {
     }
   });
 
-  test('damage names the file and the position of the block', async () => {
+  test('corruption names the file and the position of the block', async () => {
     const { fileSystem, stages } = recorded;
     const copy = fileSystem.copy();
     copy.contentOf(pathOf(1, 'log'))[stages[3]!.bytes + 20]! ^= 1;

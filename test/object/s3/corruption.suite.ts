@@ -1,4 +1,4 @@
-/** Stores whose objects in S3 are damaged, exchanged, another store's or gone, as other programs can make them. */
+/** Stores whose objects in S3 are corrupt, exchanged, another store's or gone, as other programs can make them. */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import {
@@ -99,7 +99,7 @@ class Victim {
   }
 }
 
-interface Damage {
+interface Corruption {
   /** What the object is now. */
   readonly what: string;
   readonly make: (victim: Victim, keys: Pair, other: Victim, others: Pair) => Promise<void>;
@@ -111,7 +111,7 @@ interface Damage {
 }
 
 const CORRUPT = 'ERR_MILLRACE_SEGMENT_CORRUPT';
-const DAMAGES: readonly Damage[] = [
+const CORRUPTIONS: readonly Corruption[] = [
   { what: 'gone', code: 'ERR_MILLRACE_OBJECT_NOT_FOUND', make: (victim, { newer }) => victim.delete(newer) },
   { what: 'empty', code: CORRUPT, make: (victim, { newer }) => victim.put(newer, new Uint8Array(0)) },
   {
@@ -190,37 +190,42 @@ async function refused(what: string, work: Promise<unknown>, code: string, keys:
   );
 }
 
-/** Everybody who comes by the objects of the damage's stream. */
-async function checkRefused(store: Store, { what, code, both, scans }: Damage, { older, newer }: Pair): Promise<void> {
-  const damaged = both ? [older, newer] : [newer];
+/** Everybody who comes by the objects of the corruption's stream. */
+async function checkRefused(
+  store: Store,
+  { what, code, both, scans }: Corruption,
+  { older, newer }: Pair,
+): Promise<void> {
+  const corrupted = both ? [older, newer] : [newer];
   const stream = await store.stream(what);
   const scan = collect(stream.read());
   if (scans) assert.equal((await scan).length, 2 * RECORDS);
-  else await refused(what, scan, code, damaged);
-  await refused(what, stream.get(RECORDS), code, damaged);
+  else await refused(what, scan, code, corrupted);
+  await refused(what, stream.get(RECORDS), code, corrupted);
   if (!both) assert.equal((await collect(stream.read({ limit: RECORDS }))).length, RECORDS, 'what is whole is read');
-  await refused(what, store.compact({ stream: what, force: true }), code, damaged);
+  await refused(what, store.compact({ stream: what, force: true }), code, corrupted);
 }
 
-export function s3DamageSuite(server: () => S3Server): void {
-  describe('a damaged object in S3', () => {
+export function s3CorruptionSuite(server: () => S3Server): void {
+  describe('a corrupt object in S3', () => {
     for (const [wal, mode] of Object.entries(MODES)) {
       test(`of a store ${wal} a WAL is refused by scans, point reads, merges and verify, and nothing is given up for it`, async (t) => {
         const [victim, other] = [new Victim(t, server(), mode), new Victim(t, server(), mode)];
-        const streams = DAMAGES.map(({ what }) => what);
+        const streams = CORRUPTIONS.map(({ what }) => what);
         const [keys, others] = [await victim.fill(streams, 'record '), await other.fill(streams, 'strange')];
-        const damaged: string[] = [];
-        for (const { what, both, make } of DAMAGES) {
+        const corrupted: string[] = [];
+        for (const { what, both, make } of CORRUPTIONS) {
           const [pair, strange] = [keys.get(what) ?? assert.fail(), others.get(what) ?? assert.fail()];
           await make(victim, pair, other, strange);
-          damaged.push(...(both ? [pair.older] : []), pair.newer);
+          corrupted.push(...(both ? [pair.older] : []), pair.newer);
         }
         for (const options of [{ cacheBytes: 0 }, {}]) {
           const store = await victim.open(options);
-          for (const damage of DAMAGES) await checkRefused(store, damage, keys.get(damage.what) ?? assert.fail());
+          for (const corruption of CORRUPTIONS)
+            await checkRefused(store, corruption, keys.get(corruption.what) ?? assert.fail());
           const { problems } = await store.verify();
-          assert.deepEqual([...new Set(problems.map(({ where }) => where))].sort(), damaged.sort());
-          assert.equal((await store.objects()).length, 2 * DAMAGES.length);
+          assert.deepEqual([...new Set(problems.map(({ where }) => where))].sort(), corrupted.sort());
+          assert.equal((await store.objects()).length, 2 * CORRUPTIONS.length);
           await store.close();
         }
       });

@@ -1,24 +1,24 @@
 /**
- * What can happen to the bytes of a file, as an enumeration: case n is the same damage in every run, and no case is
+ * What can happen to the bytes of a file, as an enumeration: case n is the same corruption in every run, and no case is
  * drawn twice. `count` says how many there are.
  */
 
-/** One way to damage a file. */
-export interface Damage {
+/** One way to corrupt a file. */
+export interface Corruption {
   readonly label: string;
-  /** The damaged file; the given bytes stay as they are. */
+  /** The corrupt file; the given bytes stay as they are. */
   readonly apply: (bytes: Uint8Array) => Uint8Array;
 }
 
-export interface DamageSpace {
+export interface CorruptionSpace {
   readonly count: number;
-  readonly at: (index: number) => Damage;
+  readonly at: (index: number) => Corruption;
 }
 
 /** The smallest unit a disk writes, and the one that file systems and drives of today write. */
 const SECTORS = [512, 4096] as const;
 
-function edited(edit: (copy: Uint8Array) => void): Damage['apply'] {
+function edited(edit: (copy: Uint8Array) => void): Corruption['apply'] {
   return (bytes) => {
     const copy = bytes.slice();
     edit(copy);
@@ -27,8 +27,8 @@ function edited(edit: (copy: Uint8Array) => void): Damage['apply'] {
 }
 
 /** Every single bit. */
-function bitFlips({ length }: Uint8Array): DamageSpace {
-  const at = (index: number): Damage => {
+function bitFlips({ length }: Uint8Array): CorruptionSpace {
+  const at = (index: number): Corruption => {
     const [byte, bit] = [Math.floor(index / 8), index % 8];
     return {
       label: `bit ${bit} of byte ${byte} flipped`,
@@ -39,7 +39,7 @@ function bitFlips({ length }: Uint8Array): DamageSpace {
 }
 
 /** Every length that a file can be cut to. */
-function truncations({ length }: Uint8Array): DamageSpace {
+function truncations({ length }: Uint8Array): CorruptionSpace {
   return {
     count: length,
     at: (index) => ({ label: `cut to ${index} bytes`, apply: (bytes) => bytes.slice(0, index) }),
@@ -47,7 +47,7 @@ function truncations({ length }: Uint8Array): DamageSpace {
 }
 
 /** The file grown by zeros, by ones, and by itself. */
-function extensions(): DamageSpace {
+function extensions(): CorruptionSpace {
   const sizes = [1, 8, 512, 4096, 65_536];
   const fills = [0, 0xff];
   return {
@@ -64,7 +64,7 @@ function extensions(): DamageSpace {
 }
 
 /** Any two sectors exchanged: a misdirected write and its victim. */
-function sectorSwaps({ length }: Uint8Array): DamageSpace {
+function sectorSwaps({ length }: Uint8Array): CorruptionSpace {
   return union(
     SECTORS.map((size) => {
       const sectors = Math.floor(length / size);
@@ -87,7 +87,7 @@ function sectorSwaps({ length }: Uint8Array): DamageSpace {
 }
 
 /** Each sector replaced by zeros, by ones, and by what lies at the same place of other files: stale, or foreign. */
-function sectorReplacements({ length }: Uint8Array, donors: readonly Uint8Array[]): DamageSpace {
+function sectorReplacements({ length }: Uint8Array, donors: readonly Uint8Array[]): CorruptionSpace {
   const sources: readonly (readonly [string, (at: number, size: number) => Uint8Array])[] = [
     ['zeros', (_at, size) => new Uint8Array(size)],
     ['ones', (_at, size) => new Uint8Array(size).fill(0xff)],
@@ -117,7 +117,7 @@ function sectorReplacements({ length }: Uint8Array, donors: readonly Uint8Array[
 }
 
 /** The whole file replaced by another. */
-function replacements(donors: readonly Uint8Array[]): DamageSpace {
+function replacements(donors: readonly Uint8Array[]): CorruptionSpace {
   return {
     count: donors.length,
     at: (index) => ({ label: `replaced by donor ${index}`, apply: () => donors[index]!.slice() }),
@@ -125,12 +125,12 @@ function replacements(donors: readonly Uint8Array[]): DamageSpace {
 }
 
 /** What other files do to this one: a misdirected write, a file put in the wrong place. */
-export function foreignDamage(bytes: Uint8Array, donors: readonly Uint8Array[]): DamageSpace {
+export function foreignCorruption(bytes: Uint8Array, donors: readonly Uint8Array[]): CorruptionSpace {
   return union([sectorReplacements(bytes, donors), replacements(donors)]);
 }
 
 /** Everything above. */
-export function everyDamage(bytes: Uint8Array, donors: readonly Uint8Array[]): DamageSpace {
+export function everyCorruption(bytes: Uint8Array, donors: readonly Uint8Array[]): CorruptionSpace {
   return union([
     bitFlips(bytes),
     truncations(bytes),
@@ -141,7 +141,7 @@ export function everyDamage(bytes: Uint8Array, donors: readonly Uint8Array[]): D
   ]);
 }
 
-function union(spaces: readonly DamageSpace[]): DamageSpace {
+function union(spaces: readonly CorruptionSpace[]): CorruptionSpace {
   return {
     count: spaces.reduce((sum, { count }) => sum + count, 0),
     at: (index) => {
@@ -150,7 +150,7 @@ function union(spaces: readonly DamageSpace[]): DamageSpace {
         if (left < space.count) return space.at(left);
         left -= space.count;
       }
-      throw new RangeError(`there is no damage ${index}`);
+      throw new RangeError(`there is no corruption ${index}`);
     },
   };
 }

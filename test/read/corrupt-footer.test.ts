@@ -4,7 +4,7 @@ import { MillraceError } from '../../src/index.ts';
 import { SegmentReader } from '../../src/segment/reader.ts';
 import { numbered, openStore, texts } from '../support/test-store.ts';
 
-test('a read inside a small run of many chunks tries the footer, and goes on if that is damaged', async (t) => {
+test('a read inside a small run of many chunks tries the footer, and goes on if that is corrupt', async (t) => {
   const store = await openStore(t, { wal: {}, compaction: false });
   const [stream, values] = [await store.stream('s'), numbered(1_000, 'compressible '.repeat(80))];
   await stream.appendMany(values);
