@@ -10,7 +10,7 @@ export const RESULTS_VERSION = 1;
 export interface FigureResult extends Figure {
   /** One sample a round. */
   readonly millrace: readonly number[];
-  /** Empty where the floor has no such figure. */
+  /** The baseline's samples, under their name in results files. Empty where it has no such figure. */
   readonly floor: readonly number[];
 }
 
@@ -41,17 +41,17 @@ export interface Results {
 
 export type Verdict = 'goal met' | 'met' | 'missed' | 'no target';
 
-/** What a target of `subject` judges, one sample a round; `undefined` when that needs a floor and there is none. */
+/** What a target of `subject` judges, one sample a round; `undefined` when that needs a baseline and there is none. */
 export function samplesOf(figure: FigureResult, subject: Subject): readonly number[] | undefined {
   if (subject === 'value') return figure.millrace;
   if (figure.floor.length !== figure.millrace.length || figure.floor.length === 0) return undefined;
   return figure.millrace.map((value, round) => {
-    const floor = figure.floor[round]!;
-    return subject === 'ratio' ? value / floor : value - floor;
+    const baseline = figure.floor[round]!;
+    return subject === 'ratio' ? value / baseline : value - baseline;
   });
 }
 
-/** millrace against the floor, round by round. */
+/** millrace against the baseline, round by round. */
 export function ratioOf(figure: FigureResult): Spread | undefined {
   const samples = samplesOf(figure, 'ratio');
   return samples === undefined ? undefined : spreadOf(samples);

@@ -18,9 +18,9 @@ export type Unit =
 
 /** What of a figure a target or a check is about. */
 export type Subject =
-  /** millrace's value divided by the floor's. */
+  /** millrace's value divided by the baseline's. */
   | 'ratio'
-  /** millrace's value less the floor's. */
+  /** millrace's value less the baseline's. */
   | 'difference'
   /** millrace's value alone. */
   | 'value';
@@ -42,12 +42,12 @@ export interface Figure {
   readonly target?: Target;
 }
 
-/** Values of one side of a round, by figure. A floor leaves out what it cannot have. */
+/** Values of one side of a round, by figure. A baseline leaves out what it cannot have. */
 export type Values = Readonly<Record<string, number>>;
 
 export interface Round {
   readonly millrace: Values;
-  readonly floor: Values;
+  readonly baseline: Values;
 }
 
 export interface Setting {
@@ -70,8 +70,8 @@ export interface Workload {
   readonly name: string;
   /** What millrace does. */
   readonly what: string;
-  /** What the floor does. */
-  readonly floor: string;
+  /** What the baseline does. */
+  readonly baseline: string;
   readonly figures: readonly Figure[];
   /** More rounds than this take too long. */
   readonly roundsMax?: number;
@@ -82,17 +82,17 @@ export interface Workload {
 
 /** Rounds in which the sides take turns at going first, so that neither always gets what the other leaves behind. */
 export function takeTurns(
-  floor: () => Values | Promise<Values>,
+  baseline: () => Values | Promise<Values>,
   millrace: () => Values | Promise<Values>,
 ): () => Promise<Round> {
-  let floorFirst = true;
+  let baselineFirst = true;
   return async () => {
-    floorFirst = !floorFirst;
-    if (!floorFirst) {
+    baselineFirst = !baselineFirst;
+    if (!baselineFirst) {
       const values = await millrace();
-      return { millrace: values, floor: await floor() };
+      return { millrace: values, baseline: await baseline() };
     }
-    const values = await floor();
-    return { floor: values, millrace: await millrace() };
+    const values = await baseline();
+    return { baseline: values, millrace: await millrace() };
   };
 }

@@ -1,6 +1,6 @@
 /**
- * Compares a run with an earlier one, by what machines have in common: ratios to the floor of the same run. A figure is
- * worse when its median moved in the wrong direction by more than both runs' own ranges explain.
+ * Compares a run with an earlier one, by what machines have in common: ratios to the baseline of the same run. A figure
+ * is worse when its median moved in the wrong direction by more than both runs' own ranges explain.
  */
 import { figureLabel } from '../format.ts';
 import { ratioOf, type Results } from '../results.ts';

@@ -20,7 +20,7 @@ export async function measure(
     return {
       name: workload.name,
       what: workload.what,
-      floor: workload.floor,
+      floor: workload.baseline,
       figures: workload.figures.map((figure) => ({ ...figure, ...samplesOf(figure.name, taken) })),
       steal,
       seconds: (performance.now() - begun) / 1_000,
@@ -52,6 +52,6 @@ function samplesOf(name: string, rounds: readonly Round[]): Pick<FigureResult, '
       if (value === undefined) throw new Error(`a round has no value for the figure ${name}`);
       return value;
     }),
-    floor: rounds.flatMap(({ floor }) => floor[name] ?? []),
+    floor: rounds.flatMap(({ baseline }) => baseline[name] ?? []),
   };
 }

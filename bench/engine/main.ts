@@ -1,4 +1,4 @@
-/** The engine beside its floor: every workload in a process of its own, one after the other. */
+/** The engine beside its baseline: every workload in a process of its own, one after the other. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../src/base/any-error.ts';
@@ -64,11 +64,18 @@ function earlierResults(): Results {
 }
 
 /** A workload that fails says so and costs the others nothing. */
-async function runWorkload({ name, what, floor }: Workload, job: WorkloadJob): Promise<WorkloadResult> {
+async function runWorkload({ name, what, baseline }: Workload, job: WorkloadJob): Promise<WorkloadResult> {
   const begun = performance.now();
   try {
     return await runChild('engine/child.js', job, { timeout: job.quick ? TIMEOUT_QUICK : TIMEOUT });
   } catch (error) {
-    return { name, what, floor, figures: [], failure: messageOf(error), seconds: (performance.now() - begun) / 1_000 };
+    return {
+      name,
+      what,
+      floor: baseline,
+      figures: [],
+      failure: messageOf(error),
+      seconds: (performance.now() - begun) / 1_000,
+    };
   }
 }

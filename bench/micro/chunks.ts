@@ -17,7 +17,7 @@ const CHUNKS = 4;
 export const chunkWrite: Workload = micro({
   name: 'chunk-write',
   what: 'writes a segment of 4 chunks of 64 KiB, compressed and with checksums, to a sink that discards it',
-  floor: 'compresses the same bytes',
+  baseline: 'compresses the same bytes',
   amount: { bytes: CHUNKS * CHUNK_RAW_BYTES_TARGET },
   prepare: () => {
     const body = sampleBytes(CHUNK_RAW_BYTES_TARGET);
@@ -25,7 +25,7 @@ export const chunkWrite: Workload = micro({
       millrace: async () => {
         await writeSegment(new MemorySink(false), body);
       },
-      floor: () => {
+      baseline: () => {
         for (let chunk = 0; chunk < CHUNKS; chunk += 1) compress(CODEC.lz4, body);
       },
     };
@@ -35,7 +35,7 @@ export const chunkWrite: Workload = micro({
 export const chunkRead: Workload = micro({
   name: 'chunk-read',
   what: 'verifies and decompresses a chunk of 64 KiB',
-  floor: 'decompresses the same bytes',
+  baseline: 'decompresses the same bytes',
   amount: { bytes: CHUNK_RAW_BYTES_TARGET },
   prepare: async () => {
     const body = sampleBytes(CHUNK_RAW_BYTES_TARGET);
@@ -45,7 +45,7 @@ export const chunkRead: Workload = micro({
     const compressed = compress(CODEC.lz4, body).slice();
     return {
       millrace: () => decodeChunk(segment, position, { objectKey: 'a segment', position }),
-      floor: () => decompress(CODEC.lz4, compressed, body.length),
+      baseline: () => decompress(CODEC.lz4, compressed, body.length),
     };
   },
 });

@@ -14,35 +14,35 @@ export function sampleBytes(bytes: number): Uint8Array {
 export const checksum: Workload = micro({
   name: 'checksum',
   what: 'XXH64 of 1 MiB',
-  floor: 'copies 1 MiB',
+  baseline: 'copies 1 MiB',
   amount: { bytes: MIB },
   prepare: () => {
     const bytes = sampleBytes(MIB);
-    return { millrace: () => xxh64(bytes), floor: copier(bytes) };
+    return { millrace: () => xxh64(bytes), baseline: copier(bytes) };
   },
 });
 
 export const compression: Workload = micro({
   name: 'compress',
   what: 'compresses 64 KiB with LZ4',
-  floor: 'copies 64 KiB',
+  baseline: 'copies 64 KiB',
   amount: { bytes: CHUNK_RAW_BYTES_TARGET },
   prepare: () => {
     const bytes = sampleBytes(CHUNK_RAW_BYTES_TARGET);
-    return { millrace: () => compress(CODEC.lz4, bytes), floor: copier(bytes) };
+    return { millrace: () => compress(CODEC.lz4, bytes), baseline: copier(bytes) };
   },
 });
 
 export const decompression: Workload = micro({
   name: 'decompress',
   what: 'decompresses 64 KiB with LZ4, into a reused buffer',
-  floor: 'copies 64 KiB',
+  baseline: 'copies 64 KiB',
   amount: { bytes: CHUNK_RAW_BYTES_TARGET },
   prepare: () => {
     const bytes = sampleBytes(CHUNK_RAW_BYTES_TARGET);
     const compressed = compress(CODEC.lz4, bytes).slice();
     const target = new Uint8Array(bytes.length);
-    return { millrace: () => decompress(CODEC.lz4, compressed, bytes.length, target), floor: copier(bytes) };
+    return { millrace: () => decompress(CODEC.lz4, compressed, bytes.length, target), baseline: copier(bytes) };
   },
 });
 

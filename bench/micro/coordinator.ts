@@ -23,7 +23,7 @@ const OBJECTS_MAX = 4_096;
 export const coordinatorCommit: Workload = micro({
   name: 'coordinator-commit',
   what: 'validates and applies the commit of an object with one run for each of 64 streams; time is per run',
-  floor: 'serializes the same commit as JSON',
+  baseline: 'serializes the same commit as JSON',
   amount: { items: STREAMS },
   prepare: commits,
 });
@@ -31,7 +31,7 @@ export const coordinatorCommit: Workload = micro({
 export const coordinatorFind: Workload = micro({
   name: 'coordinator-find',
   what: 'finds the run of an offset among 16,384 runs of one stream',
-  floor: 'binary search in a sorted array of the same length',
+  baseline: 'binary search in a sorted array of the same length',
   amount: { items: QUESTIONS },
   prepare: finds,
 });
@@ -79,7 +79,7 @@ function commits(): MicroSides {
       objects += 1;
       fleet.commitNext();
     },
-    floor: () => JSON.stringify(sample),
+    baseline: () => JSON.stringify(sample),
   };
 }
 
@@ -96,7 +96,7 @@ function finds(): MicroSides {
   };
   return {
     millrace: ask((offset) => findRuns(fleet.state, stream, offset, { maxRuns: 1, maxBytes: 1 }).runs[0]?.firstOffset),
-    floor: ask((offset) => starts[lastAtOrBelow(starts, offset)]),
+    baseline: ask((offset) => starts[lastAtOrBelow(starts, offset)]),
   };
 }
 

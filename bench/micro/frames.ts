@@ -15,7 +15,7 @@ const RECORDS = 512;
 export const frameWrite: Workload = micro({
   name: 'frame-write',
   what: 'encodes 100 B records into a frame',
-  floor: 'copies the same records',
+  baseline: 'copies the same records',
   amount: { items: RECORDS },
   prepare: () => {
     const pool = recordPool(RECORD_BYTES);
@@ -23,7 +23,7 @@ export const frameWrite: Workload = micro({
     const plain = Buffer.alloc(RECORDS * RECORD_BYTES);
     return {
       millrace: () => writeFrame(memory, pool),
-      floor: () => {
+      baseline: () => {
         for (let index = 0; index < RECORDS; index += 1) pool[index]!.copy(plain, index * RECORD_BYTES);
       },
     };
@@ -33,7 +33,7 @@ export const frameWrite: Workload = micro({
 export const frameRead: Workload = micro({
   name: 'frame-read',
   what: 'decodes a frame of 100 B records and returns each record',
-  floor: 'creates a view of each record',
+  baseline: 'creates a view of each record',
   amount: { items: RECORDS },
   prepare: () => {
     const memory = new FrameMemory(allocatePages(FRAME_BYTES_TARGET).buffer);
@@ -45,7 +45,7 @@ export const frameRead: Workload = micro({
         for (let index = 0; index < batch.length; index += 1) sum += batch.record(index).value!.length;
         requireAll(sum);
       },
-      floor: () => {
+      baseline: () => {
         let sum = 0;
         for (let index = 0; index < RECORDS; index += 1) {
           sum += bytes.subarray(index * RECORD_BYTES, (index + 1) * RECORD_BYTES).length;

@@ -5,13 +5,13 @@ import { takeTurns, type Values, type Workload } from '../workload.ts';
 export interface MicroSides {
   /** Does the work of one iteration. */
   readonly millrace: () => unknown;
-  readonly floor: () => unknown;
+  readonly baseline: () => unknown;
 }
 
 export interface Micro {
   readonly name: string;
   readonly what: string;
-  readonly floor: string;
+  readonly baseline: string;
   /** Bytes of an iteration, or items. */
   readonly amount: { readonly bytes: number } | { readonly items: number };
   readonly prepare: () => MicroSides | Promise<MicroSides>;
@@ -24,7 +24,7 @@ const ITERATIONS_MIN = 16;
 const NANOSECONDS_PER_MILLISECOND = 1e6;
 const MILLISECONDS_PER_SECOND = 1_000;
 
-export function micro({ name, what, floor, amount, prepare }: Micro): Workload {
+export function micro({ name, what, baseline, amount, prepare }: Micro): Workload {
   const valueOf = (milliseconds: number): number =>
     'bytes' in amount
       ? (amount.bytes / milliseconds) * MILLISECONDS_PER_SECOND
@@ -32,7 +32,7 @@ export function micro({ name, what, floor, amount, prepare }: Micro): Workload {
   return {
     name: `micro-${name}`,
     what,
-    floor,
+    baseline,
     figures: [
       'bytes' in amount
         ? { name: 'rate', unit: 'bytes/s', better: 'higher' }
@@ -47,7 +47,7 @@ export function micro({ name, what, floor, amount, prepare }: Micro): Workload {
       };
       return {
         round: takeTurns(
-          () => run(sides.floor),
+          () => run(sides.baseline),
           () => run(sides.millrace),
         ),
         close: async () => undefined,

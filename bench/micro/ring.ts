@@ -25,31 +25,31 @@ const STRIDE = 7_919;
 export const ringAppend: Workload = micro({
   name: 'ring-append',
   what: 'appends 100 B records of one stream to the ring as frames, and releases full slots',
-  floor: 'copies the same records into a buffer of the same size',
+  baseline: 'copies the same records into a buffer of the same size',
   amount: { items: RECORDS },
-  prepare: () => ({ millrace: appendToRing(), floor: copyToMemory() }),
+  prepare: () => ({ millrace: appendToRing(), baseline: copyToMemory() }),
 });
 
 export const ringStaged: Workload = micro({
   name: 'ring-staged',
   what: 'copies batches of 100 B records into the staging arena and from there into the ring, as when the ring is full',
-  floor: 'appends the same records directly to the ring',
+  baseline: 'appends the same records directly to the ring',
   amount: { items: RECORDS },
-  prepare: () => ({ millrace: appendToRing(new StagingArena()), floor: appendToRing() }),
+  prepare: () => ({ millrace: appendToRing(new StagingArena()), baseline: appendToRing() }),
 });
 
 export const memtableAdd: Workload = micro({
   name: 'memtable-add',
   what: 'adds frames of 64 streams to the memtable, and drops them with their slot',
-  floor: 'pushes the same numbers to one array per stream, looked up in a Map',
+  baseline: 'pushes the same numbers to one array per stream, looked up in a Map',
   amount: { items: FRAMES },
-  prepare: () => ({ millrace: addToMemtable(), floor: pushToArrays() }),
+  prepare: () => ({ millrace: addToMemtable(), baseline: pushToArrays() }),
 });
 
 export const memtableFind: Workload = micro({
   name: 'memtable-find',
   what: 'finds the frame of an offset among 65,536',
-  floor: 'looks up the offset in a prebuilt Map',
+  baseline: 'looks up the offset in a prebuilt Map',
   amount: { items: FRAMES },
   prepare: findFrames,
 });
@@ -158,5 +158,5 @@ function findFrames(): MicroSides {
       if (find(frame * 10) !== frame) throw new Error(`frame ${frame} was not found`);
     }
   };
-  return { millrace: search((offset) => index.floor(offset)), floor: search((offset) => known.get(offset)) };
+  return { millrace: search((offset) => index.floor(offset)), baseline: search((offset) => known.get(offset)) };
 }

@@ -33,7 +33,7 @@ const QUESTIONS = 20_000;
 const FOUND_RUNS = 10;
 
 const job = jobOf<CoordinatorJob>();
-const floorPath = join(job.dir, 'commits.jsonl');
+const baselinePath = join(job.dir, 'commits.jsonl');
 const found = { seconds: 0, floorSeconds: 0, findMicroseconds: 0 };
 for (const measure of rotated([measureCoordinator, measureLog], job.round)) {
   (globalThis as { gc?: () => void }).gc?.();
@@ -54,7 +54,7 @@ async function measureCoordinator(): Promise<void> {
 }
 
 async function measureLog(): Promise<void> {
-  found.floorSeconds = job.action === 'commit' ? appendAll() : await replaySeconds(floorPath, job.commits);
+  found.floorSeconds = job.action === 'commit' ? appendAll() : await replaySeconds(baselinePath, job.commits);
 }
 
 /** Each commit has a run of each of ten streams. Reservations are made ahead, as writers do. */
@@ -78,7 +78,7 @@ function appendAll(): number {
   for (let done = 0; done < job.commits; done += IN_FLIGHT) {
     const length = Math.min(IN_FLIGHT, job.commits - done);
     const commits = Array.from({ length }, (_, index) => commitOf(String(done + index), done + index));
-    spent += appendSeconds(floorPath, commits);
+    spent += appendSeconds(baselinePath, commits);
   }
   return spent;
 }

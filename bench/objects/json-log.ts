@@ -1,4 +1,4 @@
-/** The floor of the embedded coordinator: its commits as lines of JSON, with no validation, checksum or index. */
+/** The baseline of the embedded coordinator: its commits as lines of JSON, with no validation, checksum or index. */
 import { appendFileSync, createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 

@@ -22,7 +22,7 @@ import { SegmentWriter } from '../../src/segment/writer.ts';
 import { WorkerPool } from '../../src/store/threads/pool.ts';
 import { answer, jobOf } from '../processes.ts';
 import { scanRequests } from '../sim/requests.ts';
-import { copySeconds } from './copy-floor.ts';
+import { copySeconds } from './copy-baseline.ts';
 import { type Data, FrameSource, RECORD_BYTES } from './frames.ts';
 import { loadSdk } from '../../src/backends/s3/sdk.ts';
 

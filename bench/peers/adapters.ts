@@ -1,7 +1,7 @@
 /** Everything that is compared, in the order in which it runs. */
 import { asyncAppendOnlyLog } from './adapters/async-append-only-log.ts';
 import { betterSqlite3 } from './adapters/better-sqlite3.ts';
-import { floor } from './adapters/floor.ts';
+import { baseline } from './adapters/baseline.ts';
 import { lmdb } from './adapters/lmdb.ts';
 import { millrace, millraceIn, millraceMany } from './adapters/millrace.ts';
 import { nodeSqlite } from './adapters/node-sqlite.ts';
@@ -12,7 +12,7 @@ import type { Peer } from './peer.ts';
 /** `against` is the checkout of another millrace build, if there is one. */
 export function allPeers(against: string | undefined): Peer[] {
   return [
-    floor,
+    baseline,
     noStorage,
     millrace,
     ...(against === undefined ? [] : [millraceIn(against)]),

@@ -132,7 +132,7 @@ export function judgeBudgets({ peers, workloads }: Pick<PeerResults, 'peers' | '
   });
 }
 
-/** The floor keeps nothing that could be read, and millrace does not compete with itself. */
+/** The baseline keeps nothing that could be read, and millrace does not compete with itself. */
 export function isOwn(peer: string): boolean {
   return peer === 'floor' || peer.startsWith('millrace');
 }

@@ -13,7 +13,7 @@ const FIGURE = 'thread time a record';
 export const appendLines: Workload = {
   name: 'append-lines',
   what: 'CPU time of the main thread for appendLines of 100 B lines, 16 chunks of 64 KiB in flight, with flushes',
-  floor: 'decodes each chunk, splits it and calls appendMany',
+  baseline: 'decodes each chunk, splits it and calls appendMany',
   figures: [{ name: FIGURE, unit: 'ns', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 0.3 } }],
   prepare,
 };

@@ -1,6 +1,6 @@
 /** `appendMany` of as much as the ring holds: what the log can take when the flush does not have to keep up. */
 import { MIB } from '../../src/limits/limits.ts';
-import { Floor } from '../floor.ts';
+import { Baseline } from '../baseline.ts';
 import { recordGroups, recordPool } from '../../src/products/load/records.ts';
 import { takeTurns, type Session, type Setting, type Target, type Values, type Workload } from '../workload.ts';
 import { burstRecords, openStream, type RecordSize } from './sizes.ts';
@@ -14,14 +14,14 @@ const TARGETS: Readonly<Record<string, Target>> = {
   '1k': { subject: 'ratio', bound: 'at least', limit: 0.8, goal: 0.85 },
   '16k': { subject: 'ratio', bound: 'at least', limit: 0.85 },
 };
-/** Of the calling thread, for one record of 100 bytes, compared with the floor's copy. */
+/** Of the calling thread, for one record of 100 bytes, compared with the baseline's copy. */
 const THREAD_TARGET: Target = { subject: 'ratio', bound: 'at most', limit: 2.06 };
 
 export function burst(size: RecordSize): Workload {
   return {
     name: `burst-${size.label}`,
     what: `appendMany of ${size.text} records, 1 MiB per call, as much as the ring holds`,
-    floor: 'copies, overwrites and syncs 1 MiB at a time',
+    baseline: 'copies, overwrites and syncs 1 MiB at a time',
     figures: [
       { name: 'rate', unit: 'records/s', better: 'higher', target: TARGETS[size.label]! },
       { name: 'bytes', unit: 'bytes/s', better: 'higher' },
@@ -38,7 +38,7 @@ export function burst(size: RecordSize): Workload {
 
 async function prepare(setting: Setting, recordBytes: number): Promise<Session> {
   const { store, stream } = await openStream(setting);
-  const floor = new Floor(setting.dir);
+  const baseline = new Baseline(setting.dir);
   const pool = recordPool(recordBytes);
   const groups = recordGroups(pool, Math.min(pool.length, Math.floor(GROUP_BYTES / recordBytes)));
   const calls = Math.floor(burstRecords(setting, recordBytes) / groups[0]!.length);
@@ -61,11 +61,11 @@ async function prepare(setting: Setting, recordBytes: number): Promise<Session> 
   };
   return {
     round: takeTurns(() => {
-      const { seconds, copySeconds } = floor.burst(pool, count);
+      const { seconds, copySeconds } = baseline.burst(pool, count);
       return valuesOf(seconds, copySeconds);
     }, millrace),
     close: async () => {
-      floor.close();
+      baseline.close();
       await store.close();
     },
   };

@@ -17,7 +17,7 @@ const APPENDS_QUICK = 100;
 export const idleFollowers: Workload = {
   name: 'idle-followers',
   what: `append of 1 KiB records, 1 in flight, while ${FOLLOWERS.toLocaleString('en-US')} other streams are followed`,
-  floor: 'millrace without followers',
+  baseline: 'millrace without followers',
   figures: [
     { name: 'rate', unit: 'records/s', better: 'higher', target: { subject: 'ratio', bound: 'at least', limit: 0.8 } },
     { name: 'ack p50', unit: 'us', better: 'lower' },

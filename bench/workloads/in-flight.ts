@@ -1,6 +1,6 @@
 /** One promise a record, thousands in flight: what a server with many clients does. As much as the ring holds. */
 import { runClosedLoop } from '../closed-loop.ts';
-import { Floor } from '../floor.ts';
+import { Baseline } from '../baseline.ts';
 import { recordPool } from '../../src/products/load/records.ts';
 import { percentile } from '../statistics.ts';
 import { takeTurns, type Session, type Setting, type Target, type Values, type Workload } from '../workload.ts';
@@ -19,7 +19,7 @@ export function inFlight(size: RecordSize): Workload {
   return {
     name: `in-flight-${size.label}`,
     what: `append of ${size.text} records, one promise each, 4,096 in flight, as much as the ring holds`,
-    floor: 'copies, overwrites and syncs 1 MiB at a time',
+    baseline: 'copies, overwrites and syncs 1 MiB at a time',
     figures: [
       { name: 'rate', unit: 'records/s', better: 'higher', target: TARGETS[size.label]! },
       { name: 'ack p50', unit: 'ms', better: 'lower' },
@@ -31,7 +31,7 @@ export function inFlight(size: RecordSize): Workload {
 
 async function prepare(setting: Setting, recordBytes: number): Promise<Session> {
   const { store, stream } = await openStream(setting);
-  const floor = new Floor(setting.dir);
+  const baseline = new Baseline(setting.dir);
   const pool = recordPool(recordBytes);
   const mask = pool.length - 1;
   const count = burstRecords(setting, recordBytes);
@@ -46,9 +46,9 @@ async function prepare(setting: Setting, recordBytes: number): Promise<Session> 
     return { rate: count / seconds, 'ack p50': percentile(latencies, 0.5), 'ack p99': percentile(latencies, 0.99) };
   };
   return {
-    round: takeTurns(() => ({ rate: count / floor.burst(pool, count).seconds }), millrace),
+    round: takeTurns(() => ({ rate: count / baseline.burst(pool, count).seconds }), millrace),
     close: async () => {
-      floor.close();
+      baseline.close();
       await store.close();
     },
   };

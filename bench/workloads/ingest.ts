@@ -15,7 +15,7 @@ const LINE_BYTES = 256;
 export const ingest: Workload = {
   name: 'ingest',
   what: `lines of ${LINE_BYTES} B from a file, split, appended and counted as \`millrace ingest\` does`,
-  floor: 'appendMany of the same lines, already in memory as Buffers, 1 MiB per call',
+  baseline: 'appendMany of the same lines, already in memory as Buffers, 1 MiB per call',
   figures: [
     {
       name: 'rate',

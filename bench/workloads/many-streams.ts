@@ -17,7 +17,7 @@ export function manyStreams(count: number, target: Target): Workload {
   return {
     name: `streams-${count}`,
     what: `append of 1 KiB records to ${count.toLocaleString('en-US')} streams round-robin, 4,096 in flight`,
-    floor: 'millrace with the same records in one stream',
+    baseline: 'millrace with the same records in one stream',
     figures: [
       { name: 'rate', unit: 'records/s', better: 'higher', target },
       { name: 'rate until in segments', unit: 'records/s', better: 'higher' },

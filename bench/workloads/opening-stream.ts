@@ -18,7 +18,7 @@ const READS_MAX = 4 * (1 + DELTAS);
 export const openingStream: Workload = {
   name: 'open-stream',
   what: `reads the offsets of ${REFERENCES.toLocaleString('en')} consumers after 100,000 runs of history, in memory`,
-  floor: 'millrace with the same consumers and no history',
+  baseline: 'millrace with the same consumers and no history',
   figures: [
     { name: 'time', unit: 'ms', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 1.5 } },
     {

@@ -22,7 +22,7 @@ export function openingAfterKill(name: string, ringMebibytes: number, target?: T
   return {
     name,
     what: `open in a new process, after another was killed with ${fullBytes / MIB} MiB of 1 KiB records in the WAL`,
-    floor: 'reads the WAL files through the page cache',
+    baseline: 'reads the WAL files through the page cache',
     figures: [{ name: 'time', unit: 'ms', better: 'lower', ...(target === undefined ? {} : { target }) }],
     roundsMax: 5,
     warmUps: 0,
@@ -44,7 +44,7 @@ export function openingAfterKill(name: string, ringMebibytes: number, target?: T
 export const openingAfterClose: Workload = {
   name: 'open-after-close',
   what: 'open in a new process, after another closed the store with 256 MiB of 1 KiB records in segments',
-  floor: 'the same with 1 MiB of records',
+  baseline: 'the same with 1 MiB of records',
   figures: [{ name: 'time', unit: 'ms', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 1.14 } }],
   warmUps: 0,
   prepare: async (setting) => {
@@ -62,9 +62,9 @@ async function closedStore(dir: string, bytes: number): Promise<() => Promise<Va
 }
 
 /** The log is there only once millrace has written it: it always goes first. */
-function session(floor: () => Values, millrace: () => Promise<Values>): Session {
+function session(baseline: () => Values, millrace: () => Promise<Values>): Session {
   return {
-    round: async () => ({ millrace: await millrace(), floor: floor() }),
+    round: async () => ({ millrace: await millrace(), baseline: baseline() }),
     close: async () => undefined,
   };
 }

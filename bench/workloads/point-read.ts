@@ -24,7 +24,7 @@ const STRIDE = 7_368_787;
 export const pointRead: Workload = {
   name: 'point-read',
   what: 'random get of 1 KiB records: across 512 MiB, 64 at a time and one at a time, and within the newest 8 MiB',
-  floor: 'random 4 KiB reads from one segment, one blocking call each',
+  baseline: 'random 4 KiB reads from one segment, one blocking call each',
   figures: [
     { name: 'rate', unit: 'operations/s', better: 'higher' },
     { name: 'one at a time p50', unit: 'us', better: 'lower' },

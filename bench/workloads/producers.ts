@@ -14,7 +14,7 @@ const WINDOW = 4_096;
 export const producers: Workload = {
   name: `producers-${THREADS}`,
   what: 'append of 100 B records, one promise each, from 2 threads with their own lanes, 4,096 in flight per thread',
-  floor: 'the same records from one such thread',
+  baseline: 'the same records from one such thread',
   figures: [
     { name: 'rate', unit: 'records/s', better: 'higher', target: { subject: 'ratio', bound: 'at least', limit: 1.2 } },
   ],

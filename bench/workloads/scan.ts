@@ -11,7 +11,7 @@ const BYTES = 512 * MIB;
 const BYTES_QUICK = 8 * MIB;
 const READ_BYTES = MIB;
 
-/** Ratios to the floor, by size. */
+/** Ratios to the baseline, by size. */
 const TARGETS: Readonly<Record<string, { batches?: Target; bytes?: Target; read?: Target; reused?: Target }>> = {
   '100': { batches: atLeast(0.41), read: atLeast(0.13) },
   '1k': { bytes: atLeast(0.17), reused: atLeast(0.17) },
@@ -24,7 +24,7 @@ export function scan(size: RecordSize): Workload {
     what:
       `reads ${size.text} records from segments: every record of readBatches, with and without the reuse option, ` +
       'and one by one with read',
-    floor:
+    baseline:
       'reads a file of the same records through the page cache, 1 MiB at a time, and creates a view of each record',
     figures: [
       { name: 'readBatches', unit: 'records/s', better: 'higher', ...targeted(targets.batches) },

@@ -2,7 +2,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { KIB, MIB, SLOT_BYTES_DEFAULT, SLOTS_DEFAULT } from '../../src/limits/limits.ts';
 import { runClosedLoop } from '../closed-loop.ts';
-import { Floor } from '../floor.ts';
+import { Baseline } from '../baseline.ts';
 import { recordGroups, recordPool } from '../../src/products/load/records.ts';
 import { takeTurns, type Session, type Setting, type Values, type Workload } from '../workload.ts';
 import { openStream } from './sizes.ts';
@@ -12,8 +12,8 @@ const GROUP_RECORDS = 1_024;
 /** Calls of `appendMany` in flight: the log always finds work. */
 const WINDOW = 8;
 const RING_BYTES = SLOTS_DEFAULT * SLOT_BYTES_DEFAULT;
-/** The floor's rate does not change with time, so it is measured on less. */
-const FLOOR_BYTES_MAX = 1_024 * MIB;
+/** The baseline's rate does not change with time, so it is measured on less. */
+const BASELINE_BYTES_MAX = 1_024 * MIB;
 const SAMPLE_INTERVAL = 50;
 const NANOSECONDS_PER_MILLISECOND = 1e6;
 const MILLION = 1e6;
@@ -21,7 +21,8 @@ const MILLION = 1e6;
 export const sustained: Workload = {
   name: 'sustained',
   what: 'appendMany of 1 KiB records, 8 calls in flight, while the flush compresses with LZ4 and writes segments',
-  floor: 'copies, overwrites and syncs 1 MiB at a time; its event-loop delay is its CPU time for the 8 MiB in flight',
+  baseline:
+    'copies, overwrites and syncs 1 MiB at a time; its event-loop delay is its CPU time for the 8 MiB in flight',
   figures: [
     { name: 'bytes', unit: 'bytes/s', better: 'higher', target: { subject: 'ratio', bound: 'at least', limit: 1.25 } },
     { name: 'rate', unit: 'records/s', better: 'higher' },
@@ -45,7 +46,7 @@ export const sustained: Workload = {
 
 async function prepare(setting: Setting): Promise<Session> {
   const { store, stream } = await openStream(setting);
-  const floor = new Floor(setting.dir);
+  const baseline = new Baseline(setting.dir);
   const pool = recordPool(RECORD_BYTES);
   const groups = recordGroups(pool, GROUP_RECORDS);
   const groupBytes = GROUP_RECORDS * RECORD_BYTES;
@@ -72,12 +73,12 @@ async function prepare(setting: Setting): Promise<Session> {
     };
   };
   const round = takeTurns(() => {
-    const floorCalls = Math.min(calls, Math.ceil(FLOOR_BYTES_MAX / groupBytes));
+    const baselineCalls = Math.min(calls, Math.ceil(BASELINE_BYTES_MAX / groupBytes));
     const processor = process.cpuUsage();
-    const { seconds } = floor.burst(pool, floorCalls * GROUP_RECORDS);
+    const { seconds } = baseline.burst(pool, baselineCalls * GROUP_RECORDS);
     const used = process.cpuUsage(processor);
-    const callMilliseconds = (used.user + used.system) / 1_000 / floorCalls;
-    return { ...valuesOf(floorCalls, seconds, used), 'event-loop delay p99': WINDOW * callMilliseconds };
+    const callMilliseconds = (used.user + used.system) / 1_000 / baselineCalls;
+    return { ...valuesOf(baselineCalls, seconds, used), 'event-loop delay p99': WINDOW * callMilliseconds };
   }, millrace);
   return {
     round: async () => {
@@ -86,7 +87,7 @@ async function prepare(setting: Setting): Promise<Session> {
       return values;
     },
     close: async () => {
-      floor.close();
+      baseline.close();
       await store.close();
     },
   };

@@ -15,7 +15,7 @@ const PACE = 1;
 export const tailing: Workload = {
   name: 'tailing',
   what: 'a follower in the same process receives 1 KiB records that are appended up to 1,000 times a second',
-  floor: 'the acknowledgement of the same appends',
+  baseline: 'the acknowledgement of the same appends',
   figures: [
     { name: 'p50', unit: 'ms', better: 'lower' },
     { name: 'p99', unit: 'ms', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 1.26 } },
@@ -58,7 +58,7 @@ async function followWhileAppending(stream: Stream, pool: readonly Buffer[], cou
     p50: percentile(times, 0.5),
     p99: percentile(times, 0.99),
   });
-  return { millrace: percentiles(seen), floor: percentiles(acknowledged) };
+  return { millrace: percentiles(seen), baseline: percentiles(acknowledged) };
 }
 
 async function follow(stream: Stream, first: number, count: number, saw: (index: number) => void): Promise<void> {

@@ -12,7 +12,7 @@ const ENTRIES: readonly string[] = ['an entry', 'another entry'];
 export const trims: Workload = {
   name: 'trims',
   what: `${TRIMS} rounds of appends to ${STREAMS.toLocaleString('en-US')} streams, each followed by a trim`,
-  floor: 'millrace without the trims',
+  baseline: 'millrace without the trims',
   figures: [
     { name: 'segments', unit: 'operations', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 2 } },
     { name: 'time', unit: 'ms', better: 'lower', target: { subject: 'ratio', bound: 'at most', limit: 2 } },

@@ -1,7 +1,7 @@
 /** Few appends in flight: what one client waits for. Each group of appends costs a sync, so latency is what counts. */
 import { KIB } from '../../src/limits/limits.ts';
 import { runClosedLoop } from '../closed-loop.ts';
-import { Floor } from '../floor.ts';
+import { Baseline } from '../baseline.ts';
 import { recordPool } from '../../src/products/load/records.ts';
 import { percentile } from '../statistics.ts';
 import { takeTurns, type Session, type Setting, type Target, type Values, type Workload } from '../workload.ts';
@@ -17,7 +17,7 @@ export function window(size: number): Workload {
   return {
     name: `window-${size}`,
     what: `append of 1 KiB records, ${size} in flight`,
-    floor: one ? 'overwrites and syncs 4 KiB' : `copies ${size} records, overwrites and syncs them`,
+    baseline: one ? 'overwrites and syncs 4 KiB' : `copies ${size} records, overwrites and syncs them`,
     figures: [
       { name: 'rate', unit: 'records/s', better: 'higher' },
       { name: 'ack p50', unit: 'us', better: 'lower', ...(one ? { target: TARGET } : {}) },
@@ -29,7 +29,7 @@ export function window(size: number): Workload {
 
 async function prepare(setting: Setting, size: number): Promise<Session> {
   const { store, stream } = await openStream(setting);
-  const floor = new Floor(setting.dir);
+  const baseline = new Baseline(setting.dir);
   const pool = recordPool(KIB);
   const mask = pool.length - 1;
   const groups = setting.quick ? GROUPS_QUICK : GROUPS;
@@ -42,7 +42,7 @@ async function prepare(setting: Setting, size: number): Promise<Session> {
   return {
     round: takeTurns(
       () => {
-        const times = floor.groups(pool, size, groups);
+        const times = baseline.groups(pool, size, groups);
         const milliseconds = times.reduce((sum, time) => sum + time, 0);
         return valuesOf(milliseconds / 1_000, times);
       },
@@ -54,7 +54,7 @@ async function prepare(setting: Setting, size: number): Promise<Session> {
       },
     ),
     close: async () => {
-      floor.close();
+      baseline.close();
       await store.close();
     },
   };

@@ -4,11 +4,11 @@ import { compare, comparisonText } from '../../bench/engine/check.ts';
 import type { FigureResult } from '../../bench/results.ts';
 import { figure, resultsOf } from './fixture.ts';
 
-const FLOOR = [100, 100, 100];
+const BASELINE = [100, 100, 100];
 
 function worse(before: readonly number[], now: readonly number[], better: FigureResult['better'] = 'higher'): boolean {
   const runOf = (millrace: readonly number[]): ReturnType<typeof resultsOf> =>
-    resultsOf([figure({ millrace, floor: FLOOR, better })]);
+    resultsOf([figure({ millrace, floor: BASELINE, better })]);
   const [change] = compare(runOf(before), runOf(now));
   assert.ok(change !== undefined);
   return change.worse;

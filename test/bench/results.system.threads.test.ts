@@ -16,7 +16,7 @@ after(() => {
 suite('verdicts', () => {
   const atLeast = { subject: 'ratio', bound: 'at least', limit: 0.8, goal: 0.85 } as const;
 
-  test('a ratio is judged by its median over the rounds, each with its own floor', () => {
+  test('a ratio is judged by its median over the rounds, each with its own baseline', () => {
     const result = targeted(atLeast, { millrace: [10, 160, 90], floor: [100, 200, 100] });
     assert.deepEqual(ratioOf(result), { min: 0.1, median: 0.8, max: 0.9 });
     assert.equal(verdictOf(result), 'met');
@@ -33,14 +33,14 @@ suite('verdicts', () => {
     assert.equal(verdictOf(targeted(target, { millrace: [51], floor: [] })), 'missed');
   });
 
-  test('a difference is to the floor of the same round', () => {
+  test('a difference is to the baseline of the same round', () => {
     const target = { subject: 'difference', bound: 'at most', limit: 1 } as const;
     const result = targeted(target, { millrace: [3, 11], floor: [2, 10.5] });
     assert.deepEqual(samplesOf(result, 'difference'), [1, 0.5]);
     assert.equal(verdictOf(result), 'met');
   });
 
-  test('a ratio without a floor, and a figure without a target, are not judged', () => {
+  test('a ratio without a baseline, and a figure without a target, are not judged', () => {
     assert.equal(ratioOf(figure({ floor: [] })), undefined);
     assert.equal(verdictOf(targeted(atLeast, { floor: [] })), 'no target');
     assert.equal(verdictOf(figure()), 'no target');
@@ -65,7 +65,7 @@ suite('results files', () => {
 });
 
 suite('the table', () => {
-  test('shows floor, figure, ratio, target and verdict, and counts the verdicts', () => {
+  test('shows baseline, figure, ratio, target and verdict, and counts the verdicts', () => {
     const met = targeted({ subject: 'ratio', bound: 'at least', limit: 0.8 });
     const missed = targeted({ subject: 'value', bound: 'at most', limit: 10 }, { name: 'delay', unit: 'ms' });
     const text = resultsText(resultsOf([met, missed]));

@@ -18,7 +18,7 @@ export const PUBLISHER = 'publisher';
 export const CONSUMERS: readonly string[] = ['billing', 'audit'];
 
 /** What an earlier opening of the same disk showed: by stream, the changes that must still be there. */
-export type Floor = ReadonlyMap<string, FoundStream>;
+export type Minimum = ReadonlyMap<string, FoundStream>;
 
 /** All that a store shows of a stream. */
 export interface SeenStream {
@@ -36,8 +36,8 @@ export interface SeenStream {
 export type SeenStore = ReadonlyMap<string, SeenStream>;
 
 /** Throws an assertion error that says what is wrong. */
-export async function checkStore(store: Store, oracle: Oracle, moment: number, floor?: Floor): Promise<Found> {
-  return checkSeen(await lookAt(store), oracle, moment, floor);
+export async function checkStore(store: Store, oracle: Oracle, moment: number, minimum?: Minimum): Promise<Found> {
+  return checkSeen(await lookAt(store), oracle, moment, minimum);
 }
 
 /** Reads everything. `keep` may put an equal text in the place of one, for less memory. */
@@ -60,21 +60,21 @@ export async function lookAt(store: Store, keep = (text: string): string => text
 }
 
 /** As `checkStore`, of what was read before. */
-export function checkSeen(seen: SeenStore, oracle: Oracle, moment: number, floor?: Floor): Found {
+export function checkSeen(seen: SeenStore, oracle: Oracle, moment: number, minimum?: Minimum): Found {
   const expected = oracle.streamsAt(moment);
   for (const name of seen.keys()) {
     assert.ok(expected.has(name) || isLedger(name), `${name} is there, and nobody made it or it was deleted`);
   }
-  const found = checkLedger(seen, oracle, moment, floor);
+  const found = checkLedger(seen, oracle, moment, minimum);
   for (const [name, { history, certain }] of expected) {
     const stream = seen.get(name);
-    if (stream !== undefined) found.set(name, checkStream(stream, history, moment, floor?.get(name)));
-    else assert.ok(!certain && !floor?.has(name), `${name} was acknowledged and is gone`);
+    if (stream !== undefined) found.set(name, checkStream(stream, history, moment, minimum?.get(name)));
+    else assert.ok(!certain && !minimum?.has(name), `${name} was acknowledged and is gone`);
   }
   return found;
 }
 
-function checkLedger(seen: SeenStore, oracle: Oracle, moment: number, floor?: Floor): Map<string, FoundStream> {
+function checkLedger(seen: SeenStore, oracle: Oracle, moment: number, minimum?: Minimum): Map<string, FoundStream> {
   const found = new Map<string, FoundStream>();
   const books = new Map<string, Book>();
   for (const [name, { content, firstOffset, nextOffset, config, offsets }] of seen) {
@@ -86,7 +86,7 @@ function checkLedger(seen: SeenStore, oracle: Oracle, moment: number, floor?: Fl
   }
   checkFates(audit(books), oracle.fatesAt(moment));
   for (const name of ACCOUNTS) {
-    const served = floor?.get(name)?.records ?? [];
+    const served = minimum?.get(name)?.records ?? [];
     assert.deepEqual(found.get(name)?.records.slice(0, served.length) ?? [], served, `${name}: what was served stays`);
   }
   return found;
@@ -117,7 +117,7 @@ function checkStream(
   stream: SeenStream,
   history: StreamHistory,
   moment: number,
-  floor: FoundStream | undefined,
+  minimum: FoundStream | undefined,
 ): FoundStream {
   const { name } = history;
   const { content, firstOffset, nextOffset, durableOffset, count } = stream;
@@ -125,7 +125,7 @@ function checkStream(
   assert.equal(count, content.size, `${name}: counts its records`);
   checkFirstOffset(history, moment, firstOffset);
   const { changes, certain } = history.changesAt(moment);
-  const least = Math.max(certain, floor?.changes ?? 0);
+  const least = Math.max(certain, minimum?.changes ?? 0);
   const kept = matching(history, changes, least, stream);
   const { values: configs } = StreamHistory.possible(history.configs, moment);
   const config = JSON.stringify(stream.config);

@@ -10,7 +10,7 @@ import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import type { RingSupply } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { PACKED_CHUNK } from '../support/stored-codecs.ts';
-import { checkStore, type Floor } from './check.ts';
+import { checkStore, type Minimum } from './check.ts';
 import { lossesAt } from './draws.ts';
 import type { Answer } from './footprint.ts';
 import { KnownDisks, type Loss } from './known-disks.ts';
@@ -250,7 +250,7 @@ async function tryLossesAt(judging: Judging, torn: TornWrite | undefined): Promi
  */
 async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<void> {
   const { known, recovery, counts, decisions, isLate } = judging;
-  const outcomes = new Map<string, { readonly log: Answer; readonly found: Floor }>();
+  const outcomes = new Map<string, { readonly log: Answer; readonly found: Minimum }>();
   for (const search of torn.tears(decisions, scaled(TEARS_OF_STEP, recovery))) {
     if (isLate()) return;
     counts.states += 1;
@@ -269,7 +269,7 @@ async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<
 }
 
 /** Opens the store, whatever is known of its disk: it has to show what was said of it, and to go on. */
-async function goOn({ recovery, counts }: Judging, { snapshot, remains }: Loss, found: Floor): Promise<void> {
+async function goOn({ recovery, counts }: Judging, { snapshot, remains }: Loss, found: Minimum): Promise<void> {
   const again = await recover({ ...recovery, disk: SimulatedDisk.of(snapshot, remains), goOn: true });
   assert.deepEqual(again, found, 'a disk shows what one showed that is read alike');
   await checkWalReader({ ...recovery, disk: SimulatedDisk.of(snapshot, remains) }, found);
@@ -280,7 +280,7 @@ async function goOn({ recovery, counts }: Judging, { snapshot, remains }: Loss, 
 async function interruptRecovery(
   counts: Counts,
   first: RecoveryOptions,
-  found: Floor,
+  found: Minimum,
   known: KnownDisks,
 ): Promise<void> {
   const drawn = (): void => {
@@ -291,7 +291,7 @@ async function interruptRecovery(
   for (let count = 0; count < STEPS_OF_RECOVERY && steps.length > 0; count += 1) {
     const { snapshot, served, during } = steps[random.below(steps.length)] as RecoveryStep;
     // What the first recovery served to a reader is there for good.
-    const again = { ...first, floor: served ? found : undefined };
+    const again = { ...first, minimum: served ? found : undefined };
     for (const loss of lossesAt(snapshot, random, STATES_OF_RECOVERY_STEP, drawn)) {
       try {
         await known.check(loss, again);

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { xxh64 } from '../../src/codec/checksum.ts';
 import type { Nodes } from '../../src/testing/disk/nodes.ts';
 import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { checkSeen, type Floor, type SeenStore } from './check.ts';
+import { checkSeen, type Minimum, type SeenStore } from './check.ts';
 import { type Answer, answer, Footprint, type Question } from './footprint.ts';
 import { PartRecovery, type Told } from './part-recovery.ts';
 import { openAndLook, type RecoveryOptions } from './recovery.ts';
@@ -41,7 +41,7 @@ export class KnownDisks {
   readonly #parts: PartRecovery;
   /** By time and geometry. */
   readonly #roots = new Map<string, Branch>();
-  readonly #found = new WeakMap<object, WeakMap<SeenStore, Map<number, Floor>>>();
+  readonly #found = new WeakMap<object, WeakMap<SeenStore, Map<number, Minimum>>>();
   /** Stores that show the same are one. */
   readonly #stores = new Map<string, SeenStore>();
   /** Records are in many of the stores. */
@@ -53,13 +53,13 @@ export class KnownDisks {
   }
 
   /** Holds what is left against what has to be there; resolves with what is there. */
-  async check(loss: Loss, options: Omit<RecoveryOptions, 'disk'>): Promise<Floor> {
-    const { point, floor } = options;
+  async check(loss: Loss, options: Omit<RecoveryOptions, 'disk'>): Promise<Minimum> {
+    const { point, minimum } = options;
     const { oracle, moment } = point;
     const seen = await this.#seenOn(loss, options);
-    const stores = getOrMake(this.#found, floor ?? oracle, () => new WeakMap<SeenStore, Map<number, Floor>>());
-    const moments = getOrMake(stores, seen, () => new Map<number, Floor>());
-    const known = moments.get(moment) ?? checkSeen(seen, oracle, moment, floor);
+    const stores = getOrMake(this.#found, minimum ?? oracle, () => new WeakMap<SeenStore, Map<number, Minimum>>());
+    const moments = getOrMake(stores, seen, () => new Map<number, Minimum>());
+    const known = moments.get(moment) ?? checkSeen(seen, oracle, moment, minimum);
     moments.set(moment, known);
     return known;
   }

@@ -10,7 +10,7 @@ import { type RingSupply, SimulatedEnvironment } from '../../src/testing/simulat
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { WAL_COMPRESSION_MODES } from '../../src/wal/compression-state.ts';
 import { audit, readBooks } from '../support/ledger.ts';
-import { checkStore, type Floor, lookAt, type SeenStore } from './check.ts';
+import { checkStore, type Minimum, lookAt, type SeenStore } from './check.ts';
 import type { Oracle } from './oracle.ts';
 import type { Mode } from './steps.ts';
 import { DIRECTORY, optionsFor, settle } from './worker.ts';
@@ -42,7 +42,7 @@ export interface RecoveryOptions {
   readonly seed: number;
   readonly rings: RingSupply;
   /** What an earlier opening of the same state showed. */
-  readonly floor?: Floor | undefined;
+  readonly minimum?: Minimum | undefined;
   /** The store is written to, verified, closed and opened again. */
   readonly goOn?: boolean;
 }
@@ -71,12 +71,12 @@ export async function openAndLook(
 }
 
 /** Resolves with what the store holds; rejects when that is not what it has to hold. */
-export async function recover(options: RecoveryOptions): Promise<Floor> {
+export async function recover(options: RecoveryOptions): Promise<Minimum> {
   const recovery = new Recovery(options);
   try {
     const store = await recovery.open();
     const { oracle, moment } = options.point;
-    const found = await checkStore(store, oracle, moment, options.floor);
+    const found = await checkStore(store, oracle, moment, options.minimum);
     if (options.goOn === true) await recovery.goOn(store, found);
     return found;
   } finally {
@@ -128,7 +128,7 @@ class Recovery {
     this.#environment.dispose();
   }
 
-  async goOn(store: Store, found: Floor): Promise<void> {
+  async goOn(store: Store, found: Minimum): Promise<void> {
     const stream = await this.settle(store.stream('plain'));
     const { nextOffset } = await stream.info();
     assert.equal(await this.settle(stream.append('after the loss')), nextOffset, 'the stream goes on where it ends');

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { survivingPages } from '../../src/testing/disk/power-loss.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { openReader } from '../support/stepped-reader.ts';
-import { contentOf, type Floor } from './check.ts';
+import { contentOf, type Minimum } from './check.ts';
 import type { RecoveryOptions } from './recovery.ts';
 import { KEYED } from './steps.ts';
 import { DIRECTORY } from './worker.ts';
@@ -11,14 +11,14 @@ import { DIRECTORY } from './worker.ts';
 const ONLY_SYNCED = survivingPages(() => false);
 
 /** `found`: what recovery makes of the same disk. */
-export async function checkWalReader({ mode, disk }: RecoveryOptions, found: Floor): Promise<void> {
+export async function checkWalReader({ mode, disk }: RecoveryOptions, found: Minimum): Promise<void> {
   if (mode === 'diskless' || found.size === 0) return;
   const read = disk.copy();
   await checkShown(read, found);
   await checkShown(SimulatedDisk.afterPowerLoss(read.snapshot(), ONLY_SYNCED), found);
 }
 
-async function checkShown(disk: SimulatedDisk, found: Floor): Promise<void> {
+async function checkShown(disk: SimulatedDisk, found: Minimum): Promise<void> {
   const { store } = await openReader(disk, DIRECTORY);
   for (const [name, { records, firstOffset, offsets }] of found) {
     if (records.length === 0) continue;

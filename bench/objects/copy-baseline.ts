@@ -1,5 +1,5 @@
 /**
- * The floor of a merge in a directory: the same bytes, read and written past the page cache, and synced. No chunk is
+ * The baseline of a merge in a directory: the same bytes, read and written past the page cache, and synced. No chunk is
  * looked at. Three reads wait behind each write, as many as the thread pool takes beside it.
  */
 import { closeSync, constants, fdatasyncSync, openSync, read as readFile, rmSync, statSync, write } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * The floor: what the disk and a copy cost, no more. It copies the records into page-aligned memory, overwrites
+ * The baseline: what the disk and a copy cost, no more. It copies the records into page-aligned memory, overwrites
  * a file that was written before, past the page cache, and syncs. No checksum, no index, no promise, no reader: what a
  * plain script gets out of this machine, in this process, in this minute.
  */
@@ -15,13 +15,13 @@ const BUFFER_BYTES = MIB;
 /** Not defined where the system has no such thing; files are written through the page cache there. */
 const DIRECT = (constants as { O_DIRECT?: number }).O_DIRECT ?? 0;
 
-export interface FloorBurst {
+export interface BaselineBurst {
   readonly seconds: number;
   /** The part of it spent on copying records. */
   readonly copySeconds: number;
 }
 
-export class Floor {
+export class Baseline {
   readonly #file: number;
   readonly #buffer: Buffer;
   #position = 0;
@@ -35,7 +35,7 @@ export class Floor {
   }
 
   /** `count` records, 1 MiB at a time, each MiB durable before the next. */
-  burst(records: readonly Buffer[], count: number): FloorBurst {
+  burst(records: readonly Buffer[], count: number): BaselineBurst {
     const begun = performance.now();
     const mask = records.length - 1;
     let copySeconds = 0;

@@ -1,8 +1,8 @@
-/** The floor: copies each group into aligned memory, overwrites a file that was written before, and syncs. */
-import { Floor } from '../../floor.ts';
+/** The baseline: copies each group into aligned memory, overwrites a file that was written before, and syncs. */
+import { Baseline } from '../../baseline.ts';
 import { type Peer, unreadable } from '../peer.ts';
 
-export const floor: Peer = {
+export const baseline: Peer = {
   name: 'floor',
   packages: [],
   guarantee: 'on disk; no format, no checksum, no index, no reader',
@@ -10,7 +10,7 @@ export const floor: Peer = {
   groups: 1,
   reads: false,
   open: async ({ dir, acknowledged }) => {
-    const file = new Floor(dir);
+    const file = new Baseline(dir);
     return {
       append: (values) => {
         file.write(values);

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
-import { Floor } from '../../bench/floor.ts';
+import { Baseline } from '../../bench/baseline.ts';
 import { recordPool } from '../../src/products/load/records.ts';
 import { MIB } from '../../src/limits/limits.ts';
 
@@ -12,14 +12,14 @@ after(() => {
   rmSync(dir, { recursive: true });
 });
 
-suite('the floor', () => {
+suite('the baseline', () => {
   test('leaves the records themselves on the disk, and its file as large as it was', () => {
     const pool = recordPool(1_024);
-    const floor = new Floor(dir);
+    const baseline = new Baseline(dir);
     // The first MiB is where the file begins again.
-    floor.burst(pool, 1_024);
-    const groups = floor.groups(pool, 2, 3);
-    floor.close();
+    baseline.burst(pool, 1_024);
+    const groups = baseline.groups(pool, 2, 3);
+    baseline.close();
     assert.equal(groups.length, 3);
     const file = readFileSync(join(dir, 'floor'));
     assert.equal(file.length, 128 * MIB);
