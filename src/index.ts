@@ -1,7 +1,7 @@
 /// <reference types="node" preserve="true" />
 /** The public interface. */
 export { open } from './store/open/open.ts';
-export { attachProducer, type Producer, type ProducerStream } from './store/producers/guest.ts';
+export { attachProducer, type Producer, type ProducerStream } from './store/producers/producer-thread.ts';
 export type { ProducerHandle, ProducerOptions } from './store/producers/handle.ts';
 export { backups, restore, verifyBackup } from './backup/entry.ts';
 export type { BackupDescription } from './backup/backup.ts';

@@ -229,8 +229,9 @@ export class Ownership {
     if (latest === undefined && claims.length > 0) return 'the claim on their location is corrupt';
     const claim = latest ?? this.#recorded;
     if (claim === undefined || this.#isVoid(claim, here)) {
-      const host = resident();
-      if (host !== undefined) return agree(host, owner) ? undefined : 'the others are in the directory of another copy';
+      const residentFacts = resident();
+      if (residentFacts !== undefined)
+        return agree(residentFacts, owner) ? undefined : 'the others are in the directory of another copy';
       if (claim === undefined)
         return this.#isFounder === true ? undefined : 'nothing shows that it owns their location';
       if (agree(claim.owner, owner) || isFromAnotherPlace(claim, here)) return undefined;

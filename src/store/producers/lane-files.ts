@@ -10,7 +10,7 @@ import { flushedOf } from '../../wal/lanes.ts';
 import { recoverLane } from '../../wal/recovery.ts';
 import { createEmptyLane } from '../../wal/slot-files.ts';
 import type { StoreEnvironment } from '../config/environment.ts';
-import type { ServedLane } from './host.ts';
+import type { ServedLane } from './producer-lane.ts';
 import { isShortage, shortageError, withDescriptor } from '../../base/descriptors.ts';
 
 export interface LaneFiles {

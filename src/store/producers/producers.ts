@@ -18,9 +18,9 @@ import type { OpenStreamOptions } from '../../stream/stream-options.ts';
 import { toBytes } from '../../units/values.ts';
 import { resized } from '../config/geometry.ts';
 import { invalid, optional } from '../../errors/argument-checks.ts';
-import { sourceOf } from './guest.ts';
+import { sourceOf } from './producer-thread.ts';
 import { CLAIM_BYTES, type LaneHandover, ProducerHandle, type ProducerOptions } from './handle.ts';
-import { ProducerHost, type LastIds, type ServedLane, type StreamRequest } from './host.ts';
+import { ProducerLane, type LastIds, type ServedLane, type StreamRequest } from './producer-lane.ts';
 import type { LaneView } from './lane-view.ts';
 import { Turns } from '../../base/turns.ts';
 
@@ -70,7 +70,7 @@ const OPTION_NAMES = new Set(['slots', 'slotBytes']);
 
 interface Holder {
   readonly name: string;
-  readonly host: ProducerHost;
+  readonly producer: ProducerLane;
   /** The stream is on its way from the store's own lane; `undefined` once it has arrived. */
   moving: Promise<unknown> | undefined;
   /** It has arrived, and the answer that tells the producer may not be sent yet. */
@@ -79,7 +79,7 @@ interface Holder {
 
 export class Producers {
   readonly #host: ProducersHost;
-  readonly #lanes = new Map<number, { readonly lane: ServedLane; host: ProducerHost | undefined }>();
+  readonly #lanes = new Map<number, { readonly lane: ServedLane; producer: ProducerLane | undefined }>();
   /** On disk only. */
   readonly #idle: Map<number, IdleLane>;
   readonly #holders = new Map<number, Holder>();
@@ -134,8 +134,8 @@ export class Producers {
     if (this.#holders.size === 0) return undefined;
     const holder = this.#holders.get(streamId);
     if (holder === undefined || holder.moving !== undefined) return undefined;
-    holder.host.look();
-    return holder.host.view;
+    holder.producer.look();
+    return holder.producer.view;
   }
 
   /** As `Lane.earlierAppends`, of whoever has the stream. */
@@ -144,7 +144,7 @@ export class Producers {
     const holder = this.#holders.get(streamId);
     const own = this.#host.own();
     if (holder !== undefined && holder.moving === undefined)
-      own.pending.watch(streamId, holder.host.earlierAppends(streamId));
+      own.pending.watch(streamId, holder.producer.earlierAppends(streamId));
     return own.earlierAppends(stream);
   }
 
@@ -154,38 +154,42 @@ export class Producers {
     if (holder === undefined) return this.#host.own().appendTracking(stream, source);
     const again = (): Promise<void> => this.track(stream, source);
     // In the lane that the stream leaves, it could come behind the stream's last slot generation.
-    const passing = holder.moving ?? holder.untold ?? holder.host.returning(stream.streamId);
+    const passing = holder.moving ?? holder.untold ?? holder.producer.returning(stream.streamId);
     if (passing !== undefined) return passing.then(again, again);
-    return holder.host.track(stream.streamId, source);
+    return holder.producer.track(stream.streamId, source);
   }
 
   /** A slot generation of a producer is in a segment. */
   released(lane: number, slot: SealedSlot): void {
-    this.#lanes.get(lane)?.host?.release(slot);
+    this.#lanes.get(lane)?.producer?.release(slot);
   }
 
   /** Ends what producers have in their rings, for the flush to take. */
   async seal(last: boolean): Promise<void> {
-    await Promise.all(this.#hosts().map((host) => host.seal(last)));
+    await Promise.all(this.#producers().map((producer) => producer.seal(last)));
   }
 
   /** What each producer has in no segment. */
   unflushed(): (Pick<LaneView, 'memtable' | 'durableEnd'> & { seal(reason: FlushReason): void })[] {
-    return this.#hosts().map((host) => {
-      host.look();
-      return { memtable: host.view.memtable, durableEnd: host.view.durableEnd, seal: (why) => host.sealSoon(why) };
+    return this.#producers().map((producer) => {
+      producer.look();
+      return {
+        memtable: producer.view.memtable,
+        durableEnd: producer.view.durableEnd,
+        seal: (why) => producer.sealSoon(why),
+      };
     });
   }
 
   /** Gives the flush what producers have had acknowledged, without asking them. The WAL worker has ended. */
   endDurable(): void {
-    for (const host of this.#hosts()) host.view.endDurable();
+    for (const producer of this.#producers()) producer.view.endDurable();
   }
 
   /** Nothing more becomes durable. */
   fail(error: MillraceError): void {
     this.#closed ??= error;
-    for (const host of this.#hosts()) host.fail(error);
+    for (const producer of this.#producers()) producer.fail(error);
   }
 
   /** All lanes that have files, in use or not. */
@@ -195,8 +199,8 @@ export class Producers {
 
   /** Lanes whose whole log is in segments. */
   cleanLanes(): IdleLane[] {
-    const served = [...this.#lanes.values()].flatMap(({ lane, host }) => {
-      const start = host === undefined ? lane.start : host.cleanStart;
+    const served = [...this.#lanes.values()].flatMap(({ lane, producer }) => {
+      const start = producer === undefined ? lane.start : producer.cleanStart;
       return start === undefined ? [] : [{ lane: lane.lane, geometry: lane.geometry, start }];
     });
     return [...served, ...this.#idle.values()];
@@ -204,19 +208,19 @@ export class Producers {
 
   /** Lanes with a ring that no producer has. */
   free(): ServedLane[] {
-    return [...this.#lanes.values()].flatMap(({ lane, host }) => (host === undefined ? [lane] : []));
+    return [...this.#lanes.values()].flatMap(({ lane, producer }) => (producer === undefined ? [lane] : []));
   }
 
   stats(): ProducerStats[] {
-    return [...this.#lanes.values()].flatMap(({ lane, host }) => {
-      if (host === undefined) return [];
-      return [{ lane: lane.lane, ...lane.geometry, slotsInUse: host.slotsInUse, streams: host.streams }];
+    return [...this.#lanes.values()].flatMap(({ lane, producer }) => {
+      if (producer === undefined) return [];
+      return [{ lane: lane.lane, ...lane.geometry, slotsInUse: producer.slotsInUse, streams: producer.streams }];
     });
   }
 
   /** Whether no thread has a lane of its own. */
   get isEmpty(): boolean {
-    return this.#hosts().length === 0;
+    return this.#producers().length === 0;
   }
 
   #check(): void {
@@ -225,11 +229,11 @@ export class Producers {
 
   /** A producer checks timestamps against the `maxAge` of its streams. */
   configured(streamId: number, maxAge: number | undefined): void {
-    if (this.#holders.has(streamId)) for (const host of this.#hosts()) host.configured(streamId, maxAge);
+    if (this.#holders.has(streamId)) for (const producer of this.#producers()) producer.configured(streamId, maxAge);
   }
 
-  #hosts(): ProducerHost[] {
-    return [...this.#lanes.values()].flatMap(({ host }) => (host === undefined ? [] : [host]));
+  #producers(): ProducerLane[] {
+    return [...this.#lanes.values()].flatMap(({ producer }) => (producer === undefined ? [] : [producer]));
   }
 
   async #create(options: ProducerOptions): Promise<ProducerHandle> {
@@ -245,8 +249,8 @@ export class Producers {
     const lane = await this.#laneOf(geometry, isSlotSizeGiven);
     this.#check();
     const { port1, port2 } = new MessageChannel();
-    const entry = { lane, host: undefined as ProducerHost | undefined };
-    entry.host = new ProducerHost({
+    const entry = { lane, producer: undefined as ProducerLane | undefined };
+    entry.producer = new ProducerLane({
       lane,
       port: port1,
       doorbell: this.#host.doorbell,
@@ -257,7 +261,7 @@ export class Producers {
       publishers: this.#host.publishers,
       followers: this.#host.followers,
       ended: () => {
-        entry.host = undefined;
+        entry.producer = undefined;
       },
     });
     this.#lanes.set(lane.lane, entry);
@@ -294,15 +298,15 @@ export class Producers {
     }
     const lane = await this.#host.serve(number, geometry, idle?.start, isSlotSizeGiven);
     this.#idle.delete(number);
-    this.#lanes.set(number, { lane, host: undefined });
+    this.#lanes.set(number, { lane, producer: undefined });
     return lane;
   }
 
-  async #grant({ name, options }: StreamRequest, host: ProducerHost): Promise<WritableStreamState> {
+  async #grant({ name, options }: StreamRequest, producer: ProducerLane): Promise<WritableStreamState> {
     this.#check();
     const taken = await this.openStream?.(name, options, (state) => {
       this.refuseHeld(state.streamId);
-      const holder: Holder = { name, host, moving: undefined };
+      const holder: Holder = { name, producer, moving: undefined };
       holder.moving = this.#leaveOwnLane(state);
       this.#holders.set(state.streamId, holder);
       return { state, holder };

@@ -8,7 +8,7 @@ const RESTORED = 'a restored store has what was backed up, or the restore says w
 export const STORE_BUGS: readonly PlantedBug[] = [
   {
     name: 'handle of a producer attached twice',
-    file: `${LANES}/guest.ts`,
+    file: `${LANES}/producer-thread.ts`,
     source: `if (Atomics.exchange(new Int32Array(lane.claim), 0, 1) === 0) return;`,
     replacement: `if (Atomics.exchange(new Int32Array(lane.claim), 0, 1) >= 0) return;`,
     breaks: 'a lane has one writer',

@@ -14,7 +14,7 @@ import { allocateDoorbell } from '../../../src/ring/doorbell.ts';
 import type { SealedSlot } from '../../../src/ring/producer.ts';
 import { systemEnvironment } from '../../../src/store/config/environment.ts';
 import { openIn } from '../../../src/store/open/open.ts';
-import { ProducerHost } from '../../../src/store/producers/host.ts';
+import { ProducerLane } from '../../../src/store/producers/producer-lane.ts';
 import { Followers } from '../../../src/read/followers.ts';
 import { SimulatedDisk } from '../../../src/testing/disk/simulated-disk.ts';
 import { DIRECTORY, pagesOf, SMALL_RING, SteppedLane } from '../../support/stepped-lane.ts';
@@ -93,11 +93,11 @@ async function die({
   const flush = {
     add: (_: unknown, sealed: readonly SealedSlot[]) => slots.push(...sealed),
     drain: () => {
-      for (; flushed < slots.length; flushed += 1) host.release(slots[flushed] as SealedSlot);
+      for (; flushed < slots.length; flushed += 1) producer.release(slots[flushed] as SealedSlot);
       return Promise.resolve();
     },
   };
-  const host: ProducerHost = new ProducerHost({
+  const producer: ProducerLane = new ProducerLane({
     lane: { lane: LANE, ring, geometry: SMALL_RING, start, released },
     port: port as unknown as MessagePort,
     doorbell: allocateDoorbell(),
@@ -123,7 +123,7 @@ async function die({
     step(lane);
     if (index + 1 === written) lane.drain();
   }
-  if (seen) host.look();
+  if (seen) producer.look();
   if (early) lane.drain();
   port.emit('close');
   await nextTurn();

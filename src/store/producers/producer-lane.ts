@@ -40,13 +40,13 @@ export interface LastIds {
 
 export type StreamRequest = Extract<ProducerRequest, { type: 'stream' }>;
 
-export interface ProducerHostOptions {
+export interface ProducerLaneOptions {
   readonly lane: ServedLane;
   readonly port: MessagePort;
   readonly doorbell: SharedArrayBuffer;
   readonly flush: FlushScheduler;
   /** Opens the stream and takes it from the store's own lane; everything that was appended to it is in segments. */
-  readonly grant: (request: StreamRequest, to: ProducerHost) => Promise<WritableStreamState>;
+  readonly grant: (request: StreamRequest, to: ProducerLane) => Promise<WritableStreamState>;
   /** The stream is the store's own again. */
   readonly ungrant: (streamId: number) => void;
   /** Writes tracking into the store's own lane, in the turn of this call; resolves when it is durable. */
@@ -66,9 +66,9 @@ interface SentTracking {
   rewritten?: Promise<void>;
 }
 
-export class ProducerHost {
+export class ProducerLane {
   readonly view: LaneView;
-  readonly #options: ProducerHostOptions;
+  readonly #options: ProducerLaneOptions;
   readonly #calls: PortCalls<StoreRequest, ProducerRequest>;
   readonly #held = new Map<number, RefusalOwner>();
   /** Oldest first. */
@@ -82,7 +82,7 @@ export class ProducerHost {
   /** The end of the lane: by the producer's wish, or since it is gone. */
   #ending: Promise<void> | undefined;
 
-  constructor(options: ProducerHostOptions) {
+  constructor(options: ProducerLaneOptions) {
     this.#options = options;
     const { ring, geometry, start } = options.lane;
     this.view = new LaneView(ring, geometry, start, options.followers, {
