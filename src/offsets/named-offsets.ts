@@ -13,7 +13,7 @@ export function changeOffset<T>(
   offset: number,
   call: () => Promise<T>,
 ): Promise<T> {
-  if (!context.tail.isUnassigned(stream, offset) && !context.order.holdsOffset(stream, reference, offset))
+  if (!context.tail.isUnassigned(stream, offset) && !context.order.blocksOffset(stream, reference, offset))
     return call();
   return whenAssigned(context, stream, offset, call, (other) => other === reference);
 }
@@ -26,7 +26,7 @@ export async function deleteConsumer(
   reference: string,
 ): Promise<boolean> {
   const [{ consumers, order }, { streamId }] = [context, stream];
-  const release = consumers.areKnown ? order.hold(stream, (other) => other === reference) : undefined;
+  const release = consumers.areKnown ? order.block(stream, (other) => other === reference) : undefined;
   try {
     const hadOffset = await deleteOffset(context, references, streamId, reference);
     return (

@@ -24,7 +24,7 @@ export async function storeOffset(
   const admit = (): Promise<void> | undefined => {
     context.offsetStored(streamId, reference, offset);
     // Closing waits for every hold.
-    return consumers.moves.note(streamId, reference)?.finally(order.hold({}));
+    return consumers.moves.note(streamId, reference)?.finally(order.block({}));
   };
   await changeOffset(context, stream, reference, offset, () => {
     const references = referencesOf();
@@ -59,5 +59,5 @@ export function judgeMove(
     if (await consumers.runsElsewhere(context, streamId, reference)) throw runningConsumer(name, reference, offset);
     return 'durable' as const;
   });
-  return verdict?.finally(order.hold({}));
+  return verdict?.finally(order.block({}));
 }

@@ -49,7 +49,7 @@ export interface Call<Answer> {
 /** Of the store's `CallOrder`, what publishers need. */
 export interface StreamOrder {
   readonly bytes: number;
-  isHeld(stream: object): boolean;
+  isBlocked(stream: object): boolean;
   run<T>(streams: readonly object[], call: () => Promise<T>, kept?: { keptBytes: number }): Promise<T>;
 }
 

@@ -84,7 +84,7 @@ export interface PublisherHost {
   readonly timers?: Timers;
   /** Default: the system's. */
   readonly clock?: Clock;
-  /** Absent where no call ever holds the stream. */
+  /** Absent where no call ever blocks the stream. */
   readonly order?: StreamOrder;
   /** Absent in a read-only store. */
   readonly pending?: PendingAppends | undefined;
@@ -159,7 +159,7 @@ export class Publisher {
     timestamp: number | undefined,
   ): Promise<Published> | undefined {
     const host = this.#host;
-    if (host.order?.isHeld(host.stream) === true) return undefined;
+    if (host.order?.isBlocked(host.stream) === true) return undefined;
     // They cannot be out of date: `lane` refuses a stream that another thread has.
     const references = this.#pendingIds.references ?? host.references();
     if (!this.#isReady(references)) return undefined;
@@ -261,7 +261,7 @@ export class Publisher {
   withLastId<T>(work: (last: number | undefined) => T): Promise<T> {
     return this.#inTurn<T>(() => {
       const { order, stream } = this.#host;
-      const isNow = this.#isReady() && order?.isHeld(stream) !== true;
+      const isNow = this.#isReady() && order?.isBlocked(stream) !== true;
       return isNow ? work(this.#lastId()) : this.withLastId(work);
     });
   }
@@ -362,7 +362,7 @@ export class Publisher {
     try {
       const call = { ids, records: read(), bounded, signal, answer };
       const { order, stream } = this.#host;
-      if (order?.isHeld(stream) === true) return this.#waits(this.#postpone(order, call));
+      if (order?.isBlocked(stream) === true) return this.#waits(this.#postpone(order, call));
       if (this.#mayHaveResent(ids[0] ?? 0)) this.#host.references().forget(this.reference);
       if (this.#isReady()) return this.#append(call);
       if (bounded) this.#host.lane().checkBacklog(stream, this.#waitingBytes);
@@ -392,7 +392,7 @@ export class Publisher {
   async #inTurn<T>(work: () => T | Promise<T>): Promise<T> {
     const isReady = this.#isReady();
     const { order, stream } = this.#host;
-    if (order?.isHeld(stream) === true) return order.run([stream], () => this.#inTurn(work));
+    if (order?.isBlocked(stream) === true) return order.run([stream], () => this.#inTurn(work));
     return isReady ? work() : this.#whenReady([], work);
   }
 
@@ -504,8 +504,8 @@ export class Publisher {
     };
     const submit = async (): Promise<T> => {
       const { order, pending, stream } = this.#host;
-      // A truncation that holds the stream may be waiting for a trim, which waits for this call.
-      if (order?.isHeld(stream) === true)
+      // A truncation that blocks the stream may be waiting for a trim, which waits for this call.
+      if (order?.isBlocked(stream) === true)
         pending?.failTrims(stream.streamId, notTrimmed('was overtaken by a later call'));
       // Not bounded: the copies are in memory already.
       return this.#submit({ ids, bounded: false, signal, answer }, () => copies);

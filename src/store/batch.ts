@@ -120,7 +120,7 @@ export class Batch {
       [...this.#offsets.values()].some((offsets) => offsets.has(reference));
     const affects = this.#offsets.size === 0 ? undefined : stores;
     if (!this.#isGuarded) this.#noteMoves();
-    const isPostponed = states.some((state) => context.order.isHeld(state));
+    const isPostponed = states.some((state) => context.order.isBlocked(state));
     const committed = context.order.run(states, () => this.#append(appends, signal), { signal, affects });
     if (isPostponed) {
       for (const { stream, records } of appends) if (records.length > 0) pending.watch(stream.streamId, committed);
@@ -149,7 +149,7 @@ export class Batch {
         const verdict = references && judgeMove(context, source, references, { reference, offset });
         // The commit reports a stream that was deleted.
         const flagged = verdict === undefined ? note() : unlessGone(verdict, undefined).then(note);
-        void flagged?.catch((error: unknown) => (this.#failed ??= { error })).finally(order.hold(source));
+        void flagged?.catch((error: unknown) => (this.#failed ??= { error })).finally(order.block(source));
       }
     }
   }

@@ -1,6 +1,6 @@
 /**
  * Keeps the calls that change a stream in the order in which they were made. Most take effect before they return. One
- * that cannot, such as a truncation, holds its stream, and later calls on that stream wait here.
+ * that cannot, such as a truncation, blocks its stream, and later calls on that stream wait here.
  */
 import { onAbort } from '../base/abort-listeners.ts';
 import { queueMicrotask } from '../base/event-loop.ts';
@@ -25,14 +25,14 @@ export interface Postponed {
   readonly affects?: AffectsOffset | undefined;
 }
 
-/** A call that waits for its streams, or holds them. */
+/** A call that waits for its streams, or blocks them. */
 interface Call {
   readonly places: Place[];
   readonly affects: AffectsOffset | undefined;
   /** Absent once it has begun. */
   resume: (() => void) | undefined;
   /** It leaves when the last of these has ended. */
-  holds: number;
+  blockings: number;
 }
 
 /** The calls of a stream are linked, so that any of them can be withdrawn. */
@@ -70,40 +70,40 @@ export class CallOrder {
   }
 
   /** Whether a call on the stream has to be postponed. */
-  isHeld(stream: object): boolean {
+  isBlocked(stream: object): boolean {
     return this.#lines.size > 0 && this.#resumed === undefined && this.#lines.has(stream);
   }
 
   /** Whether storing that offset has to be postponed. Most need not, and so still work while the ring is full. */
-  holdsOffset(stream: object, reference: string, offset: number): boolean {
-    if (!this.isHeld(stream)) return false;
+  blocksOffset(stream: object, reference: string, offset: number): boolean {
+    if (!this.isBlocked(stream)) return false;
     for (const { affects } of this.#lines.get(stream)?.affecting ?? []) {
       if (affects?.(reference, offset) === true) return true;
     }
     return false;
   }
 
-  /** Makes the call at once, or after the earlier ones if one of its streams is held. It must run no user code. */
+  /** Makes the call at once, or after the earlier ones if one of its streams is blocked. It must run no user code. */
   run<T>(streams: readonly object[], call: () => Promise<T>, postponed: Postponed = {}): Promise<T> {
-    return streams.some((stream) => this.isHeld(stream)) ? this.#postpone(streams, call, postponed) : call();
+    return streams.some((stream) => this.isBlocked(stream)) ? this.#postpone(streams, call, postponed) : call();
   }
 
   /**
    * Later calls on the stream wait until the returned function is called. Inside a call of `run`, that call keeps its
-   * place. Otherwise the hold comes behind what waits already, and does not wait for that.
+   * place. Otherwise it comes behind what waits already, and does not wait for that.
    */
-  hold(stream: object, affects?: AffectsOffset): () => void {
-    return this.#holding(this.#resumed ?? this.#enter([stream], affects));
+  block(stream: object, affects?: AffectsOffset): () => void {
+    return this.#blocking(this.#resumed ?? this.#enter([stream], affects));
   }
 
-  /** Inside a call of `run`: holds the stream until `ready` resolves, and then makes the call. */
+  /** Inside a call of `run`: blocks the stream until `ready` resolves, and then makes the call. */
   async after<T>(stream: object, ready: Promise<void>, call: () => Promise<T>, affects?: AffectsOffset): Promise<T> {
-    const holder = this.#resumed ?? this.#enter([stream], affects);
-    const release = this.#holding(holder);
+    const blocker = this.#resumed ?? this.#enter([stream], affects);
+    const release = this.#blocking(blocker);
     let made: Promise<T>;
     try {
       await ready;
-      made = this.#resume(holder, call);
+      made = this.#resume(blocker, call);
     } finally {
       release();
     }
@@ -119,7 +119,7 @@ export class CallOrder {
     const { records = [], keptBytes = 0, signal, affects } = postponed;
     const bytes = records.reduce<number>((sum, record) => sum + snapshotBytes(record), CALL_BYTES + keptBytes);
     const call = this.#enter(streams, affects);
-    const release = this.#holding(call);
+    const release = this.#blocking(call);
     this.#bytes += bytes;
     return new Promise<T>((resolve, reject) => {
       const end = (settle: () => void): void => {
@@ -147,17 +147,17 @@ export class CallOrder {
     }
   }
 
-  #holding(call: Call): () => void {
-    let isHolding = true;
-    call.holds += 1;
+  #blocking(call: Call): () => void {
+    let isBlocking = true;
+    call.blockings += 1;
     return () => {
-      if (isHolding && (call.holds -= 1) === 0) this.#leave(call);
-      isHolding = false;
+      if (isBlocking && (call.blockings -= 1) === 0) this.#leave(call);
+      isBlocking = false;
     };
   }
 
   #enter(streams: readonly object[], affects: AffectsOffset | undefined): Call {
-    const call: Call = { places: [], affects, resume: undefined, holds: 0 };
+    const call: Call = { places: [], affects, resume: undefined, blockings: 0 };
     for (const stream of new Set(streams)) {
       const line = this.#lines.get(stream) ?? { last: undefined, affecting: new Set() };
       this.#lines.set(stream, line);

@@ -33,7 +33,7 @@ export function truncateInTurn(
   checkOffset(nextOffset);
   const affects: AffectsOffset = (_reference, offset) => offset >= nextOffset;
   const inTurn = (): Promise<void> => {
-    const release = context.order.hold(stream, affects);
+    const release = context.order.block(stream, affects);
     const queued = (): (() => void) => {
       const forgetPendingIds = publishers()?.pendingIdsToForget();
       return () => {

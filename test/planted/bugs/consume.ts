@@ -42,7 +42,7 @@ export const CONSUME_BUGS: readonly PlantedBug[] = [
   {
     name: 'a batch stores an offset before its flag',
     file: 'src/store/batch.ts',
-    source: '.finally(order.hold(source))',
+    source: '.finally(order.block(source))',
     replacement: '',
     breaks: 'the records after a stored offset run again',
     caughtBy: test('consume/moves', 'only once the flag is durable'),

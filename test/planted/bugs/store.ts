@@ -102,8 +102,8 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   {
     name: 'append overtakes a truncation',
     file: 'src/stream/removal.ts',
-    source: `context.order.hold(stream, affects)`,
-    replacement: `context.order.hold({}, affects)`,
+    source: `context.order.block(stream, affects)`,
+    replacement: `context.order.block({}, affects)`,
     breaks: 'calls on a stream take effect in call order',
     caughtBy: test('stream/call-order', 'appends of every kind follow a truncation'),
   },
