@@ -21,7 +21,7 @@ import type { Follower } from './followers.ts';
 import type { Halt } from './halt.ts';
 import { DirectLocator, type Locator } from './locator.ts';
 import { LostObjects } from './lost-objects.ts';
-import { type Outages, Patience } from './outages.ts';
+import { type Outages, OutageRetries } from './outages.ts';
 import { isReadAsUnfiltered } from './plan.ts';
 import { type BatchReadOptions, skipsTrimmed } from './read-options.ts';
 import type { Removals } from './removals.ts';
@@ -191,7 +191,7 @@ class Cursor {
     const watch = follow === true ? watcher?.watch(streamId, follower) : undefined;
     const locator = watch ?? new DirectLocator(coordinator, removals, streamId, follower, this.#start.found);
     const lostObjects = new LostObjects(coordinator);
-    const patience = new Patience(outages, follow, this.#halt);
+    const retries = new OutageRetries(outages, follow, this.#halt);
     try {
       const pause = loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
@@ -202,16 +202,16 @@ class Cursor {
           if (this.#endsHere()) return;
           follower.look();
           if (!this.#isInMemory()) runs = this.#readRuns(locator);
-          if (yield* this.#pass(runs, lostObjects, patience)) return;
+          if (yield* this.#pass(runs, lostObjects, retries)) return;
         } catch (error) {
           yield* this.#release(false);
-          yield lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
+          yield lostObjects.lookAgain(error).catch((failure: unknown) => retries.waitOut(failure));
           continue;
         } finally {
           close(runs);
         }
         if (this.#reverse) continue;
-        patience.succeeded();
+        retries.succeeded();
         if (this.#holdsBack) yield* this.#hold(undefined, false);
         if (follow === true && onCaughtUp !== undefined && !this.#hasToldCaughtUp && this.#from >= this.#seenEnd) {
           this.#hasToldCaughtUp = true;
@@ -235,12 +235,12 @@ class Cursor {
    * Yields what the runs have, or without them the next batch in memory. Returns whether the reading has ended. As a
    * part of `batches`, it would keep its last batch while a follower waits.
    */
-  *#pass(runs: RunBatches | undefined, lostObjects: LostObjects, patience: Patience): Steps<RecordBatch, boolean> {
+  *#pass(runs: RunBatches | undefined, lostObjects: LostObjects, retries: OutageRetries): Steps<RecordBatch, boolean> {
     const { loopShare } = this.#source;
     let batch = runs === undefined ? this.#readMemory() : (yield* wait(runs.next())).value;
     for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
       lostObjects.found();
-      patience.succeeded();
+      retries.succeeded();
       const isGap = batch.nextOffset === this.#from;
       const asked = this.#take(batch);
       if (this.#holdsBack) yield* this.#hold(asked, isGap);

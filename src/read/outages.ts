@@ -33,7 +33,7 @@ export class Outages {
 }
 
 /** What one reader does about outages. */
-export class Patience {
+export class OutageRetries {
   readonly #outages: Outages | undefined;
   readonly #halt: Halt;
   #failures = 0;

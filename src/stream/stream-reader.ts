@@ -5,7 +5,7 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import { countTruncations, type CursorStart, readAborted, stepsFrom } from '../read/cursor.ts';
 import { ExpiredTombstones } from '../read/expired-tombstones.ts';
 import type { Halt } from '../read/halt.ts';
-import { Patience } from '../read/outages.ts';
+import { OutageRetries } from '../read/outages.ts';
 import { isPromise, type Steps, wait } from '../read/steps.ts';
 import type { StreamContext } from './context.ts';
 import { type BatchReadOptions, skipsTrimmed } from '../read/read-options.ts';
@@ -21,7 +21,7 @@ export function* readStream(
 ): Steps<RecordBatch> {
   const { follow, signal } = options;
   const forget = follow === true ? interruptAtEnd(context.closing, signal, halt) : undefined;
-  const patience = new Patience(context.outages, follow, halt);
+  const retries = new OutageRetries(context.outages, follow, halt);
   const begunAt = follow === true ? (stream.watch?.begunAt ?? context.clock.now()) : undefined;
   try {
     let start: CursorStart | undefined;
@@ -40,7 +40,7 @@ export function* readStream(
         if (countTruncations(context, stream) === truncations) start = place;
       } catch (error) {
         if (isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) continue;
-        yield patience.waitOut(error);
+        yield retries.waitOut(error);
         hasFailed = true;
       }
     }

@@ -39,17 +39,17 @@ export async function findManyRuns(
     questions.length > FEW_QUESTIONS && questions.every(({ unless }) => unless !== undefined)
       ? await database.poll((poll) => askUnsettled(poll, questions, limits))
       : await database.read((session) => ask(session, database.tables, questions, limits));
-  const { history } = database;
+  const { commitGuard } = database;
   const answers = questions.map((): RunsAnswer => 'unchanged');
   let runs: FoundRun[] = [];
   for (const row of rows) {
     const { ordinal, log_start: firstOffset, watermark: nextOffset, stream_epoch: epoch } = row;
     if (answers[ordinal - 1] === 'unchanged') {
       runs = [];
-      if (firstOffset === null) history.lag?.checkAbsent(row.id);
+      if (firstOffset === null) commitGuard.lag?.checkAbsent(row.id);
       else {
-        history.lag?.checkPosition(row.id, row.from_offset, nextOffset);
-        history.note(endSighting(row.id, nextOffset, epoch, row));
+        commitGuard.lag?.checkPosition(row.id, row.from_offset, nextOffset);
+        commitGuard.note(endSighting(row.id, nextOffset, epoch, row));
       }
       answers[ordinal - 1] = firstOffset === null ? 'gone' : { firstOffset, nextOffset, epoch, runs };
     }

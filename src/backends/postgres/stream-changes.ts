@@ -42,7 +42,7 @@ export async function makeStreams(
   );
   for (const { streamId, name } of made.map(({ stream }) => stream)) {
     database.noteDurable(streamFact(streamId, name));
-    database.history.note({ streamId, name });
+    database.commitGuard.note({ streamId, name });
   }
   return made;
 }

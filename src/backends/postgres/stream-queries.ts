@@ -104,8 +104,8 @@ function foundRunsOf(database: Database, streamId: number, offset: number, rows:
   // A stream without an answer is one row of nulls.
   const found = rows.filter((row) => (row.object_number as number | null) !== null);
   const { log_start: firstOffset, watermark: nextOffset, stream_epoch: epoch } = head;
-  database.history.lag?.checkPosition(streamId, offset, nextOffset);
-  database.history.note(endSighting(streamId, nextOffset, epoch, head));
+  database.commitGuard.lag?.checkPosition(streamId, offset, nextOffset);
+  database.commitGuard.note(endSighting(streamId, nextOffset, epoch, head));
   return { firstOffset, nextOffset, epoch, runs: found.map(toFoundRun) };
 }
 
@@ -174,7 +174,7 @@ export async function streamTotals(database: Database, streamId: number): Promis
     ) AS seen WHERE stream_id = $1`;
   const [row] = await database.read((session) => session.rows<TotalsRow>(text, [storableId(streamId)]));
   if (row === undefined) throw notFound(database, streamId);
-  database.history.note(endSighting(streamId, row.next_offset, row.epoch, row));
+  database.commitGuard.note(endSighting(streamId, row.next_offset, row.epoch, row));
   return {
     firstOffset: row.first_offset,
     nextOffset: row.next_offset,
@@ -213,8 +213,8 @@ export function bounded(value: number, most: number = FAR): number {
   return Math.max(0, Math.min(most, Math.floor(value)));
 }
 
-export function notFound({ history }: Database, streamId: number): MillraceError {
-  history.lag?.checkAbsent(streamId);
+export function notFound({ commitGuard }: Database, streamId: number): MillraceError {
+  commitGuard.lag?.checkAbsent(streamId);
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream with id ${streamId}`, {
     details: { streamId },
   });
@@ -263,8 +263,8 @@ export async function findStream(database: Database, name: string): Promise<Stre
       return [...creation, ...database.doubtsAbout(found.stream_id)];
     },
   );
-  database.history.lag?.checkName(name, row?.stream_id);
-  if (row !== undefined) database.history.note({ streamId: row.stream_id, name });
+  database.commitGuard.lag?.checkName(name, row?.stream_id);
+  if (row !== undefined) database.commitGuard.note({ streamId: row.stream_id, name });
   if (name === LEASE_STREAM) database.leaseStreamId = row?.stream_id;
   return row === undefined ? undefined : descriptionOf(row);
 }

@@ -3,7 +3,7 @@ import type { S3Client, S3ClientConfig } from '@aws-sdk/client-s3';
 import { RETRY_DEFAULT, systemRetryEnvironment, type RetryEnvironment } from '../../object/retry.ts';
 import { adjustDigests } from './digests.ts';
 import { ATTEMPTS_DEFAULT, REQUEST_TIMEOUT_DEFAULT, type S3Settings } from './options.ts';
-import { Patience } from './patience.ts';
+import { StallLimit } from './stall-limit.ts';
 import type { ProxyRules } from './proxy-rules.ts';
 import { S3Requests } from './requests.ts';
 import { SigningClient } from './signing-client.ts';
@@ -40,7 +40,7 @@ export function openRequests(
     secrets,
     policy: { ...RETRY_DEFAULT, attempts: options.attempts ?? ATTEMPTS_DEFAULT },
     environment,
-    patience: new Patience(requestTimeout, memory),
+    stallLimit: new StallLimit(requestTimeout, memory),
     hasProvider: credentials === undefined,
     conditionalWrites: options.conditionalWrites ?? true,
   });

@@ -8,7 +8,7 @@ import type { S3Client } from '@aws-sdk/client-s3';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { RequestCounts } from '../../object/request-tally.ts';
 import { retry, type RetryEnvironment, type RetryPolicy } from '../../object/retry.ts';
-import type { Patience } from './patience.ts';
+import type { StallLimit } from './stall-limit.ts';
 import {
   errorName,
   type FailedRequest,
@@ -62,7 +62,7 @@ export interface S3RequestsOptions {
   readonly secrets: readonly string[];
   readonly policy: RetryPolicy;
   readonly environment: RetryEnvironment;
-  readonly patience: Patience;
+  readonly stallLimit: StallLimit;
   /** The credentials come from the SDK's provider chain. */
   readonly hasProvider: boolean;
   readonly conditionalWrites: boolean;
@@ -92,7 +92,7 @@ export class S3Requests {
 
   /** The option `requestTimeout`. */
   get timeout(): number {
-    return this.#options.patience.timeout;
+    return this.#options.stallLimit.timeout;
   }
 
   /** The key as S3 knows it. */
@@ -152,7 +152,7 @@ export class S3Requests {
   }
 
   watch(isLengthy?: boolean): Watch {
-    return new Watch(this.#options.patience, isLengthy);
+    return new Watch(this.#options.stallLimit, isLengthy);
   }
 
   /** Counts the failure of a request, and returns what its caller is told. */

@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/clock.ts';
 import { clearTimeout, setTimeout } from '../../base/event-loop.ts';
 import { noteProgress, noteUpload } from '../../base/stall-watch.ts';
-import type { Patience } from './patience.ts';
+import type { StallLimit } from './stall-limit.ts';
 
 /** Milliseconds, stretched like the limit of small requests: a dead address should not take a whole timeout. */
 const CONNECT_TIMEOUT = 5_000;
@@ -15,7 +15,7 @@ const bySignal = new WeakMap<object, Watch>();
 export class Watch {
   /** The request has reached the transport, which obeys the signal. What comes before does not. */
   isSigned = false;
-  readonly #patience: Patience;
+  readonly #stallLimit: StallLimit;
   readonly #controller = new AbortController();
   readonly #startedAt: number = systemClock.monotonic();
   /** Until then every byte is progress. */
@@ -34,11 +34,11 @@ export class Watch {
   #isExpired = false;
   #hasProgressed = false;
 
-  constructor(patience: Patience, isLengthy: boolean = false) {
-    this.#patience = patience;
-    this.#smallLimit = patience.limitOf(0);
+  constructor(stallLimit: StallLimit, isLengthy: boolean = false) {
+    this.#stallLimit = stallLimit;
+    this.#smallLimit = stallLimit.limitOf(0);
     this.#limit = this.#smallLimit;
-    this.#busyUntil = this.#startedAt + (isLengthy ? BUSY_TIMEOUTS * patience.timeout : 0);
+    this.#busyUntil = this.#startedAt + (isLengthy ? BUSY_TIMEOUTS * stallLimit.timeout : 0);
     bySignal.set(this.signal, this);
   }
 
@@ -81,19 +81,19 @@ export class Watch {
   }
 
   connecting(): void {
-    this.#restart(this.#smallLimit * Math.min(1, CONNECT_TIMEOUT / this.#patience.timeout));
+    this.#restart(this.#smallLimit * Math.min(1, CONNECT_TIMEOUT / this.#stallLimit.timeout));
   }
 
   connected(bodyBytes: number): void {
     this.#bodyBytes = bodyBytes;
-    this.#restart(bodyBytes === 0 ? this.#smallLimit : this.#patience.limitOf(bodyBytes));
+    this.#restart(bodyBytes === 0 ? this.#smallLimit : this.#stallLimit.limitOf(bodyBytes));
   }
 
   /** In either direction. */
   moved(bytes: number): void {
     this.#movedBytes += bytes;
-    if (this.#movedBytes >= this.#patience.stepBytes) (this.#bodyBytes > 0 ? noteUpload : noteProgress)();
-    if (this.#movedBytes >= this.#patience.stepBytes || systemClock.monotonic() < this.#busyUntil) this.progressed();
+    if (this.#movedBytes >= this.#stallLimit.stepBytes) (this.#bodyBytes > 0 ? noteUpload : noteProgress)();
+    if (this.#movedBytes >= this.#stallLimit.stepBytes || systemClock.monotonic() < this.#busyUntil) this.progressed();
   }
 
   progressed(): void {
@@ -102,12 +102,12 @@ export class Watch {
   }
 
   succeeded(): void {
-    this.#patience.succeeded(this.#bodyBytes, Math.max(this.#longestSilence, this.#pausedAt - this.#silentSince));
+    this.#stallLimit.succeeded(this.#bodyBytes, Math.max(this.#longestSilence, this.#pausedAt - this.#silentSince));
   }
 
   /** Call it only if the expiry is what made the attempt fail. */
   timedOut(): void {
-    this.#patience.timedOut(this.#bodyBytes, this.#bodyBytes === 0 ? this.#smallLimit : this.#limit);
+    this.#stallLimit.timedOut(this.#bodyBytes, this.#bodyBytes === 0 ? this.#smallLimit : this.#limit);
   }
 
   abort(): void {

@@ -7,7 +7,7 @@ import { BatchIterator } from '../../read/batch-iterator.ts';
 import type { Halt } from '../../read/halt.ts';
 import { LostObjects } from '../../read/lost-objects.ts';
 import { isOutage } from '../../object/retry.ts';
-import { Patience } from '../../read/outages.ts';
+import { OutageRetries } from '../../read/outages.ts';
 import { type Steps, stepsOf } from '../../read/steps.ts';
 import { ReadFilter } from '../../read/read-filter.ts';
 import { indexNameOf } from '../../record/feed-definition.ts';
@@ -203,13 +203,13 @@ class FeedCursor {
   /** Repeats `step` when an object was replaced and, for a follower, through outages. */
   async #persist<Result>(step: () => Promise<Result>, waits: boolean = this.#settings.follow): Promise<Result> {
     const lostObjects = new LostObjects(this.#context.coordinator);
-    const patience = new Patience(this.#context.outages, waits, this.#halt);
+    const retries = new OutageRetries(this.#context.outages, waits, this.#halt);
     for (;;) {
       try {
         this.#check();
         return await step();
       } catch (error) {
-        await lostObjects.lookAgain(error).catch((failure: unknown) => patience.waitOut(failure));
+        await lostObjects.lookAgain(error).catch((failure: unknown) => retries.waitOut(failure));
       }
     }
   }

@@ -158,7 +158,7 @@ export class SharedReferences implements StreamReferences {
   refresh<Found>(reference: string, look: () => Promise<Found>): Promise<Found | undefined> | undefined {
     if (this.#isUnwritten(reference) || this.#lastChecking.has(reference)) return undefined;
     const { clock, maxInterval, lastIdLookups } = this.#host;
-    return lastIdLookups?.patience.ask(() => {
+    return lastIdLookups?.waitLimit.ask(() => {
       const at = clock.monotonic();
       // The offsets that other processes buffer may be as old.
       if (this.#refreshed === undefined || at - this.#refreshed.at >= maxInterval)

@@ -9,7 +9,7 @@ import { MillraceError } from '../../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../../limits/limits.ts';
 import type { LastIdLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
 import type { OriginalsSource } from '../../publishers/diskless/originals.ts';
-import { Patience } from '../../tracking/patience.ts';
+import { WaitLimit } from '../../tracking/wait-limit.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
 import type { SharedSlotGeneration } from '../../tracking/shared-slot-generation.ts';
 import { SharedReferences } from './shared-references.ts';
@@ -37,7 +37,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     const { coordinator, timers } = source;
     this.#slotGeneration = slotGeneration;
     this.#coordinator = coordinator;
-    this.#lastIdLookups = { ...source, lookups: new SharedLookups(coordinator), patience: new Patience(timers) };
+    this.#lastIdLookups = { ...source, lookups: new SharedLookups(coordinator), waitLimit: new WaitLimit(timers) };
     this.#background = background;
     this.#failed = background.task('offsets').failed;
     this.#maxInterval = maxInterval;
@@ -79,13 +79,13 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   }
 
   override async committedEnd(streamId: number): Promise<number | undefined> {
-    const { lookups, patience } = this.#lastIdLookups;
-    return (await patience.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
+    const { lookups, waitLimit } = this.#lastIdLookups;
+    return (await waitLimit.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
   }
 
   /** The store is closing. */
   stop(): void {
-    this.#lastIdLookups.patience.stop();
+    this.#lastIdLookups.waitLimit.stop();
   }
 
   /** Asks the coordinator for a publisher's last id, and tells the stream's references. */

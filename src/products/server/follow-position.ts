@@ -5,7 +5,7 @@ import type { ReadFrom, RecordBatch } from '../../index.ts';
 import type { ReadStart } from '../../internal.ts';
 import { RETRY } from './events.ts';
 import { type Evidence, fingerprintOf, suffixOf } from './evidence.ts';
-import { type History, NO_HISTORY } from './history.ts';
+import { type StreamHistory, NO_HISTORY } from './history.ts';
 import { badRequest } from './problem.ts';
 
 /**
@@ -27,7 +27,7 @@ export class FollowPosition {
   /** The history token that the client has brought; `undefined` if it takes no part in that. */
   readonly token: string | undefined;
   /** Known once the token is checked. */
-  history: History | undefined;
+  history: StreamHistory | undefined;
   #isChosen: boolean;
   #next: number | undefined;
   /** Whether the client has yet to be sent `#next`. */

@@ -21,7 +21,7 @@ const EVIDENCE = /\.(?<last>gone|-?\d{1,16}(?:\.[\da-f]{16})?)(?:_(?<ceiling>-?\
 const TOKEN = new RegExp(`^${VERSION.source}(?:${EVIDENCE.source})?$`);
 
 /** A stream as it was when a request looked. */
-export class History {
+export class StreamHistory {
   /** From the reader's token. */
   readonly seen: Evidence | undefined;
   readonly #stream: Stream;
@@ -78,7 +78,7 @@ export async function checkedHistory(
   stream: Stream,
   token: string,
   offset: number = 0,
-): Promise<History> {
+): Promise<StreamHistory> {
   const seen = partsOfToken(token, TOKEN);
   await loadChecksum();
   const { store } = exchange.context;
@@ -92,7 +92,7 @@ export async function checkedHistory(
     const place = { offset, epoch: Number(seen['epoch']), evidence };
     if (!(await isUnchanged(store, stream, now, place, signal))) throw truncated(stream.name, offset);
   }
-  const history = new History(stream, identity, now.epoch, evidence, signal);
+  const history = new StreamHistory(stream, identity, now.epoch, evidence, signal);
   exchange.response.setHeader(HISTORY_HEADER, history.token);
   return history;
 }

@@ -5,7 +5,7 @@ import type { SharedLookups } from '../../coordinator/shared-lookups.ts';
 import type { NotedLastPublished } from '../../coordinator/runs.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
-import type { Patience } from '../../tracking/patience.ts';
+import type { WaitLimit } from '../../tracking/wait-limit.ts';
 
 /** The ids that were held back after one conflict. */
 interface Note {
@@ -19,7 +19,7 @@ let notesMade = 0;
 
 export interface LastIdLookupsHost extends OriginalsSource {
   readonly lookups: SharedLookups;
-  readonly patience: Patience;
+  readonly waitLimit: WaitLimit;
 }
 
 export class LastIdLookups {
@@ -62,7 +62,7 @@ export class LastIdLookups {
     if (note.written !== undefined && first >= note.ids[0] && last <= note.ids[1]) return note.written;
     this.#notes.set(conflict, note);
     note.ids = [Math.min(first, note.ids[0]), Math.max(last, note.ids[1])];
-    const { coordinator, lookups, patience } = this.#host;
+    const { coordinator, lookups, waitLimit } = this.#host;
     const write = (): Promise<void> =>
       coordinator.noteRefusedIds(this.#streamId, reference, note.ids, []).catch((error: unknown) => {
         // A coordinator that takes no notes must not stop the store.
@@ -71,7 +71,7 @@ export class LastIdLookups {
     const failed = (): void => {
       note.written = undefined;
     };
-    return (note.written = patience.ask(() => lookups.share(note.key, write), failed).catch(() => undefined));
+    return (note.written = waitLimit.ask(() => lookups.share(note.key, write), failed).catch(() => undefined));
   }
 
   async #search(reference: string): Promise<void> {
@@ -94,7 +94,7 @@ export class LastIdLookups {
   }
 
   #askBriefly(reference: string): Promise<NotedLastPublished | undefined> {
-    return this.#host.patience.ask(
+    return this.#host.waitLimit.ask(
       () => this.ask(reference),
       (cause) => {
         throw unconfirmed(reference, cause);

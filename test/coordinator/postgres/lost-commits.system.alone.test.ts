@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import type { SharedCoordinator } from '../../../src/coordinator/coordinator.ts';
-import { SIGHTINGS_MAX } from '../../../src/backends/postgres/history.ts';
+import { SIGHTINGS_MAX } from '../../../src/backends/postgres/lost-commit-guard.ts';
 import { KnownStreams } from '../../../src/backends/postgres/known-streams.ts';
 import type { PostgresOptions } from '../../../src/backends/postgres/options.ts';
 import { open } from '../../../src/index.ts';

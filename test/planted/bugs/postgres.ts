@@ -55,7 +55,7 @@ export const POSTGRES_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'another server trusted without a look',
-    file: 'src/backends/postgres/history.ts',
+    file: 'src/backends/postgres/lost-commit-guard.ts',
     source: 'this.#guard(this.#sequence === 0 ? undefined : this.#checkedNames())',
     replacement: 'this.#guard(undefined)',
     breaks: 'nothing is committed on top of records that a failover or a restore has undone',

@@ -41,7 +41,7 @@ interface RecentBatch extends Queued {
 }
 
 export class IdempotentProducers {
-  readonly #histories = lru<string, History>(HISTORIES_MAX);
+  readonly #histories = lru<string, RecentBatches>(HISTORIES_MAX);
   readonly #shared: boolean;
 
   constructor(shared: boolean) {
@@ -72,16 +72,16 @@ export class IdempotentProducers {
     return Map.groupBy(states, ({ streamId }) => streamId);
   }
 
-  #historyOf(partition: string, { id }: ProducerStamp): History {
+  #historyOf(partition: string, { id }: ProducerStamp): RecentBatches {
     const key = `${partition} ${id}`;
-    const history = this.#histories.get(key) ?? new History();
+    const history = this.#histories.get(key) ?? new RecentBatches();
     this.#histories.set(key, history);
     return history;
   }
 }
 
 /** Of one producer on one partition. */
-class History {
+class RecentBatches {
   #recent: RecentBatch[] = [];
   /** The id that an unknown producer began with, until a batch is stored. Later ones must not pass it. */
   openingId: number | undefined;

@@ -35,7 +35,7 @@ const UNDEFINED_TABLE = '42P01';
 /** Plain SQL cannot raise an error, but asking for a setting that does not exist does, and names it. */
 const UNCHECKED = 'millrace.server_has_changed';
 
-export class History {
+export class LostCommitGuard {
   /** Of the answer that `run` has just returned, if it came from a standby that is behind. */
   lag: StandbyLag | undefined;
   readonly #tables: Tables;

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MIB } from '../../../src/limits/limits.ts';
-import { Patience } from '../../../src/backends/s3/patience.ts';
+import { StallLimit } from '../../../src/backends/s3/stall-limit.ts';
 import { allocateStoreMemory, StoreMemory } from '../../../src/backends/s3/store-memory.ts';
 
 const TIMEOUT = 30_000;
 const LARGE = 8 * MIB;
 
 function limitsAfterTimeouts(bytes: number, count: number): number[] {
-  const patience = new Patience(TIMEOUT, new StoreMemory());
+  const stallLimit = new StallLimit(TIMEOUT, new StoreMemory());
   return Array.from({ length: count }, () => {
-    const limit = patience.limitOf(bytes);
-    patience.timedOut(bytes, limit);
+    const limit = stallLimit.limitOf(bytes);
+    stallLimit.timedOut(bytes, limit);
     return limit / TIMEOUT;
   });
 }
@@ -22,14 +22,14 @@ test('timeouts double the limit: of an upload up to an hour, of a small request 
 });
 
 test('timeouts of small uploads give reads no more than four times the limit', () => {
-  const patience = new Patience(100, new StoreMemory());
-  patience.timedOut(10_000, 1_000);
-  assert.deepEqual([patience.limitOf(10_000), patience.limitOf(0)], [2_000, 400]);
+  const stallLimit = new StallLimit(100, new StoreMemory());
+  stallLimit.timedOut(10_000, 1_000);
+  assert.deepEqual([stallLimit.limitOf(10_000), stallLimit.limitOf(0)], [2_000, 400]);
 });
 
 test('threads that time out together double the limit once, for all of them', () => {
   const shared = allocateStoreMemory();
-  const thread = (): Patience => new Patience(TIMEOUT, new StoreMemory(shared));
+  const thread = (): StallLimit => new StallLimit(TIMEOUT, new StoreMemory(shared));
   const limit = thread().limitOf(LARGE);
   thread().timedOut(LARGE, limit);
   thread().timedOut(LARGE, limit);
@@ -37,14 +37,14 @@ test('threads that time out together double the limit once, for all of them', ()
 });
 
 test('only quick requests of the same size take the limit back', () => {
-  const patience = new Patience(TIMEOUT, new StoreMemory());
-  patience.timedOut(LARGE, 4 * TIMEOUT);
-  patience.succeeded(0, 1);
-  patience.succeeded(MIB, 1);
-  patience.succeeded(LARGE, TIMEOUT);
-  assert.equal(patience.limitOf(LARGE), 8 * TIMEOUT);
-  patience.succeeded(LARGE, 100);
-  assert.equal(patience.limitOf(LARGE), TIMEOUT);
+  const stallLimit = new StallLimit(TIMEOUT, new StoreMemory());
+  stallLimit.timedOut(LARGE, 4 * TIMEOUT);
+  stallLimit.succeeded(0, 1);
+  stallLimit.succeeded(MIB, 1);
+  stallLimit.succeeded(LARGE, TIMEOUT);
+  assert.equal(stallLimit.limitOf(LARGE), 8 * TIMEOUT);
+  stallLimit.succeeded(LARGE, 100);
+  assert.equal(stallLimit.limitOf(LARGE), TIMEOUT);
 });
 
 test('the shared memory keeps the layout that the descriptors of releases have', () => {

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { MillraceError } from '../../src/index.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
-import { Patience } from '../../src/tracking/patience.ts';
+import { WaitLimit } from '../../src/tracking/wait-limit.ts';
 import { sharedStores } from '../support/shared-stores.ts';
 import { openStore, StoreFolder } from '../support/test-store.ts';
 
@@ -12,7 +12,7 @@ const DOWN = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'down');
 
 test('an outage of any length costs one wait, and its end is found in the background', async () => {
   const time = new SimulatedTime();
-  const patience = new Patience(time);
+  const waitLimit = new WaitLimit(time);
   const asked: { resolve: (found: number) => void; reject: (error: Error) => void }[] = [];
   const look = () => new Promise<number>((resolve, reject) => asked.push({ resolve, reject }));
   const pass = async (): Promise<void> => {
@@ -20,22 +20,22 @@ test('an outage of any length costs one wait, and its end is found in the backgr
     time.advance(60_000);
     await setImmediate();
   };
-  const first = patience.ask(look);
+  const first = waitLimit.ask(look);
   await setImmediate();
   time.advance(2_000);
   assert.equal(await first, undefined);
   for (let attempts = 1; attempts <= 3; attempts += 1) {
-    assert.deepEqual([await patience.ask(look), asked.length], [undefined, attempts]);
+    assert.deepEqual([await waitLimit.ask(look), asked.length], [undefined, attempts]);
     asked.at(-1)!.reject(DOWN);
     await pass();
   }
   asked.at(-1)!.resolve(1);
   await pass();
-  assert.equal(await patience.ask(() => Promise.resolve(2)), 2);
-  const last = patience.ask(look);
+  assert.equal(await waitLimit.ask(() => Promise.resolve(2)), 2);
+  const last = waitLimit.ask(look);
   asked.at(-1)!.reject(DOWN);
   await last;
-  patience.stop();
+  waitLimit.stop();
   await pass();
   assert.equal(asked.length, 5);
 });

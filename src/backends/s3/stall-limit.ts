@@ -16,7 +16,7 @@ const MARGIN = 32;
 /** Slower than this, a transfer is taken for stalled. */
 const BYTES_PER_MILLISECOND_MIN = 1;
 
-export class Patience {
+export class StallLimit {
   /** So many bytes are progress: fewer are a trickle. */
   readonly stepBytes: number;
   readonly timeout: number;

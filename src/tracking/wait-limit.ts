@@ -8,7 +8,7 @@ import { isMillraceError } from '../errors/millrace-error.ts';
 const PATIENCE = 2_000;
 const PAUSE = 500;
 
-export class Patience {
+export class WaitLimit {
   readonly #timers: Timers;
   /** How the present outage began. */
   #outage: string | undefined;
