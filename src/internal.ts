@@ -17,7 +17,7 @@ export type { ReadStart, StartWatch } from './stream/read-target.ts';
 export { type FilterOptions, hasFilter } from './read/read-filter.ts';
 
 // Appending in bulk: records without an object for each, and the outcomes of appends under way.
-export { PackedValues } from './record/packed-values.ts';
+export { ValueRanges } from './record/value-ranges.ts';
 export { RecordRanges } from './record/record-ranges.ts';
 export { StagedRecords, stagingTogether } from './append/staged-records.ts';
 export { PendingAppends } from './append/pending-appends.ts';
@@ -61,8 +61,8 @@ export { type ConsumerSummary, ORIGIN_HEADER, parseSummary } from './record/cons
 
 // Stored names to which the engine gives a meaning.
 export { LEASE_STREAM } from './record/lease-stream.ts';
-export { TOPIC_MARK_KEY } from './record/stream-config.ts';
-export { TOPIC_MARK_FORMAT } from './stream/stream-options.ts';
+export { TOPIC_LABEL_KEY } from './record/stream-config.ts';
+export { TOPIC_LABEL_FORMAT } from './stream/stream-options.ts';
 export { TRANSIENT_PUBLISHER_PREFIX } from './record/tracking-eviction.ts';
 
 // A store's directory.

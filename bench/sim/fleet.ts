@@ -10,12 +10,12 @@ import { layOut } from '../../src/compaction/job/layout-planner.ts';
 import { findJobs } from '../../src/compaction/plan/plan.ts';
 import { CLEANER_INTERVAL, graceOf } from '../../src/compaction/view/grace.ts';
 import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
-import { cutSteps, fitsOneStep, InputRuns } from '../../src/compaction/job/step-planner.ts';
+import { splitIntoSteps, fitsOneStep, InputRuns } from '../../src/compaction/job/step-planner.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import { commitJob } from '../../src/coordinator/commands/commit-job.ts';
 import { commitObject } from '../../src/coordinator/commands/commit-object.ts';
 import type { Decision } from '../../src/coordinator/commands/decision.ts';
-import { claimJob } from '../../src/coordinator/commands/job-commands.ts';
+import { leaseJob } from '../../src/coordinator/commands/job-commands.ts';
 import { confirmDeleted, expire, reserveObjects } from '../../src/coordinator/commands/object-commands.ts';
 import { createStream } from '../../src/coordinator/commands/create-streams.ts';
 import { trimStream } from '../../src/coordinator/commands/stream-commands.ts';
@@ -57,8 +57,8 @@ interface Work {
   readonly readBytes: number;
   readonly reads: RequestCounts;
   readonly writers: RewriteRequests['writers'];
-  /** Place of the claim among the deletions. */
-  readonly claim: number;
+  /** Place of the lease among the deletions. */
+  readonly lease: number;
 }
 
 /** Simulated time begins here, so that days begin with it. */
@@ -161,7 +161,7 @@ export class Fleet {
         view.objects.filter(({ key }) => keys.has(key)),
       );
     });
-    for (let lane = 0; lane < settings.maxConcurrentJobs; lane += 1) this.#startNext();
+    for (let worker = 0; worker < settings.maxConcurrentJobs; worker += 1) this.#startNext();
   }
 
   #stepsOf(plan: JobPlan, inputs: readonly ObjectFacts[]): JobPlan[] {
@@ -169,10 +169,10 @@ export class Fleet {
     if (fitsOneStep(inputs, limits)) return [plan];
     const state = this.#state;
     const runs = inputs.map((input) => new InputRuns(input).add(runsOfObject(state, state.findObject(input.key))));
-    return atOnce(cutSteps(plan, runs, limits));
+    return atOnce(splitIntoSteps(plan, runs, limits));
   }
 
-  /** `steps`: those that the job of this lane has left. */
+  /** `steps`: those that the job of this worker has left. */
   #startNext(steps: JobPlan[] = []): void {
     let job: Job | undefined;
     let plan: JobPlan | undefined;
@@ -181,7 +181,7 @@ export class Fleet {
       if (steps.length === 0) steps.push(...(this.#waiting.pop() ?? []));
       plan = steps.shift();
       if (plan === undefined) return;
-      job = this.#run(claimJob(this.#state, 'worker', plan, LEASE, '1'));
+      job = this.#run(leaseJob(this.#state, 'worker', plan, LEASE, '1'));
     }
     const work = this.#rewrite(job, String(plan?.hints?.['reason'] ?? ''));
     this.#running += 1;
@@ -198,14 +198,14 @@ export class Fleet {
     const outputs = modelOutputs(job, layout, keys, (streamId) => this.#streams[streamId - 1]!.keys);
     const { reads, readBytes, writers } = rewriteRequests(layout, job.inputs, this.#options.settings.jobBytes);
     const { dropped } = layout;
-    return { job, reason, outputs, dropped, readBytes, reads, writers, claim: this.deadlines.claimed() };
+    return { job, reason, outputs, dropped, readBytes, reads, writers, lease: this.deadlines.leased() };
   }
 
-  #finish({ job, reason, outputs, dropped, readBytes, reads, writers, claim }: Work, range: JobPlan['range']): void {
+  #finish({ job, reason, outputs, dropped, readBytes, reads, writers, lease }: Work, range: JobPlan['range']): void {
     const { measures } = this;
     this.#run(commitJob(this.#state, { jobId: job.jobId, token: job.token, outputs, dropped, range }));
     const inputKeys = job.inputs.map(({ key }) => key);
-    this.deadlines.replaced(inputKeys, outputs, claim);
+    this.deadlines.replaced(inputKeys, outputs, lease);
     let writtenBytes = 0;
     for (const [index, { bytes }] of outputs.entries()) {
       writtenBytes += bytes;

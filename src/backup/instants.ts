@@ -13,7 +13,7 @@ import type { State } from '../coordinator/state/state.ts';
 import type { JobRunner } from '../flush/job-runner.ts';
 import { FlushScheduler } from '../flush/scheduler.ts';
 import { SegmentAccess } from '../read/segment-access.ts';
-import { snapshotsOfCuts } from '../tracking/cut-tracking.ts';
+import { snapshotsOfTruncations } from '../tracking/truncated-tracking.ts';
 import { codecsOf } from '../store/recovery/open-log.ts';
 import { copyPoolOf, type StoreEnvironment } from '../store/config/environment.ts';
 import { capture, type CapturedLane, type CaptureSource } from './capture.ts';
@@ -40,7 +40,7 @@ export async function capturedInstant(
     ancestry: () =>
       ancestry(
         coordinator,
-        lanes.some(({ recovered }) => recovered.fillings.length > 0),
+        lanes.some(({ recovered }) => recovered.slotGenerations.length > 0),
       ),
     complete: async (place) => {
       const pool = copyPoolOf(environment);
@@ -56,8 +56,8 @@ export async function capturedInstant(
 
 /** For a private copy of the state, which nobody compacts. */
 export function scratchCoordinator(storeId: Uint8Array, state: State): LocalCoordinator {
-  const pauseMark = { isSet: true, set: async (): Promise<void> => undefined };
-  return embeddedCoordinator(scratchLedger(state), { storeId, pauseMark });
+  const pauseMarker = { isSet: true, set: async (): Promise<void> => undefined };
+  return embeddedCoordinator(scratchLedger(state), { storeId, pauseMarker });
 }
 
 /** As recovery does, with the target in the place of the store's objects. */
@@ -83,7 +83,7 @@ export async function flushInto(
     failed: () => undefined,
     sleep: (milliseconds) => systemTimers.sleep(milliseconds),
   });
-  scheduler.addRecovered(lane, recovered.fillings, await snapshotsOfCuts(sources, lane.ring, recovered));
+  scheduler.addRecovered(lane, recovered.slotGenerations, await snapshotsOfTruncations(sources, lane.ring, recovered));
   // A target that cannot be reached fails the backup, as it does for a copy.
   scheduler.hurry();
   await scheduler.drain();

@@ -29,12 +29,12 @@ import { Lineage } from './lineage.ts';
 import { type ReadPoint, readPoint } from './read-point.ts';
 import { componentOf, type RestoreCopying, type RestoreReport, type RestoreRequest } from './restore-options.ts';
 import { occupied, restoreShared } from './restore-shared.ts';
-import { writeSentMark } from './sent-mark.ts';
+import { writeSentMarker } from './sent-marker.ts';
 import { copyMode } from '../base/copy-mode.ts';
 import { optionsFile } from '../store/directory/options-file.ts';
 import { forgetSessions } from '../store/directory/sessions.ts';
 import { settleWalFolder } from '../store/directory/wal-folder.ts';
-import { makeFolders, openFailure, prepareDirectory } from '../store/directory/birth.ts';
+import { makeFolders, openFailure, prepareDirectory } from '../store/directory/creation.ts';
 import { claimKey, claimPrefix, writeOwnerFile } from '../store/ownership/claim-format.ts';
 import { listClaims } from '../store/ownership/claim-objects.ts';
 import { locationOf } from '../store/ownership/claim-rules.ts';
@@ -43,7 +43,7 @@ import { hasIdentity, STORE_FILE, writeIdentity } from '../store/directory/ident
 import { LOCK_FILE, LOCK_GUARD, LOCK_SOCKET, lockStore } from '../store/directory/lock.ts';
 import { isDirectoryPath } from '../errors/argument-checks.ts';
 import { LANE } from '../wal/lanes.ts';
-import { RESTORE_MARK, STORE_NAMES, type StorePaths } from '../store/directory/paths.ts';
+import { RESTORE_MARKER, STORE_NAMES, type StorePaths } from '../store/directory/paths.ts';
 import type { Fence } from '../base/fence.ts';
 import { fencedFileSystem } from '../base/fenced-file-system.ts';
 import { LOST_AND_FOUND } from '../base/volume.ts';
@@ -53,7 +53,7 @@ import { copyPoolOf, type StoreEnvironment, systemEnvironment } from '../store/c
 /** A directory with only these counts as empty. */
 const IGNORED_NAMES: ReadonlySet<string> = new Set([LOCK_FILE, LOCK_SOCKET, LOCK_GUARD, LOST_AND_FOUND]);
 /** What an attempt that was cut short leaves. */
-const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARK]);
+const RESTORE_NAMES: ReadonlySet<string> = new Set([...STORE_NAMES, RESTORE_MARKER]);
 
 export async function restoreChecked(
   target: TargetPlace,
@@ -94,24 +94,24 @@ export async function restoreChecked(
 export async function restoreSuccessor(
   place: BackupPlace,
   storeId: Uint8Array,
-  { environment, ...options }: RestoreCopying & { readonly dir: string } & Pick<Filling, 'environment'>,
+  { environment, ...options }: RestoreCopying & { readonly dir: string } & Pick<Restoration, 'environment'>,
   isOutdated: boolean,
   read: () => Promise<ReadPoint>,
 ): Promise<void> {
   await whileLocked(options.dir, modeOf(place), async (locked) => {
     const { fileSystem, paths } = locked;
-    if (!isOutdated) findMark(fileSystem, paths);
+    if (!isOutdated) findMarker(fileSystem, paths);
     const inherits = options.objects !== undefined || fileSystem.statSync(paths.objects)?.kind === 'other';
     // A supervisor may kill each start that takes long, so an attempt keeps the segments of the one before.
-    const filling = { ...locked, ...(await read()), storeId, place, options, environment, resumed: true, inherits };
+    const restoration = { ...locked, ...(await read()), storeId, place, options, environment, resumed: true, inherits };
     if (isOutdated) {
-      await copyObjects({ ...filling, inherits: true });
+      await copyObjects({ ...restoration, inherits: true });
       settleWalFolder(fileSystem, paths);
     }
-    writeMark(fileSystem, paths, storeId);
+    writeMarker(fileSystem, paths, storeId);
     fileSystem.removeSync(join(paths.root, STORE_FILE));
     fileSystem.syncDirectorySync(paths.root);
-    await fill(filling);
+    await fill(restoration);
   });
 }
 
@@ -146,8 +146,8 @@ interface Place {
 }
 
 /**
- * Holds the directory's lock and its mark around `work`. The mark carries the id of the store to be, so that a second
- * attempt knows which objects the first one has made. Returns that id.
+ * Holds the directory's lock and its marker around `work`. The marker carries the id of the store to be, so that a
+ * second attempt knows which objects the first one has made. Returns that id.
  */
 function restoreInto(
   dir: string,
@@ -157,16 +157,16 @@ function restoreInto(
   work: (place: Place) => Promise<void>,
 ): Promise<Uint8Array> {
   return whileLocked(dir, mode, async (locked) => {
-    const begun = findMark(locked.fileSystem, locked.paths);
+    const begun = findMarker(locked.fileSystem, locked.paths);
     const resumed = begun !== undefined && !sameStore;
     const storeId = resumed ? begun : newStoreId;
-    if (!resumed) writeMark(locked.fileSystem, locked.paths, storeId);
+    if (!resumed) writeMarker(locked.fileSystem, locked.paths, storeId);
     await work({ ...locked, storeId, resumed });
     return storeId;
   });
 }
 
-/** Removes the directory's mark if `work` succeeds. */
+/** Removes the directory's marker if `work` succeeds. */
 async function whileLocked<T>(
   dir: string,
   mode: number,
@@ -180,7 +180,7 @@ async function whileLocked<T>(
       const { fence } = lock;
       const fileSystem = fencedFileSystem(unfenced, fence);
       const result = await work({ fileSystem, fence, paths });
-      fileSystem.removeSync(markPath(paths));
+      fileSystem.removeSync(markerPath(paths));
       fileSystem.syncDirectorySync(paths.root);
       return result;
     } finally {
@@ -191,7 +191,7 @@ async function whileLocked<T>(
   }
 }
 
-interface Filling extends Place, ReadPoint {
+interface Restoration extends Place, ReadPoint {
   readonly environment: StoreEnvironment;
   readonly place: BackupPlace;
   /** The location of the objects is that of the store that was lost, and may have outlived it. */
@@ -200,34 +200,34 @@ interface Filling extends Place, ReadPoint {
   readonly options: RestoreCopying;
 }
 
-async function fill(filling: Filling): Promise<void> {
-  const { fileSystem, paths, head, state, storeId } = filling;
-  forgetSessions(filling);
+async function fill(restoration: Restoration): Promise<void> {
+  const { fileSystem, paths, head, state, storeId } = restoration;
+  forgetSessions(restoration);
   makeFolders(fileSystem, paths);
   fileSystem.syncDirectorySync(paths.root);
-  const checksums = await copyObjects(filling);
+  const checksums = await copyObjects(restoration);
   const revised = await writeManifestOf(state, { fileSystem, directory: paths.manifest, storeId }, checksums);
-  const compaction = await notedOptions(filling.place.objects);
+  const compaction = await notedOptions(restoration.place.objects);
   if (compaction !== '') await optionsFile(fileSystem, paths).storeOptions(compaction);
   if (head.wal === undefined) fileSystem.removeDirectorySync(paths.wal);
   else await createSlotFiles({ fileSystem, directory: paths.wal, storeId, lane: LANE }, head.wal);
   if (head.point !== undefined && bytesEqual(storeId, head.storeId)) {
     const { number, point } = head;
-    const { history } = await readTerms(filling.place);
-    await new Lineage(fileSystem, paths.root, filling.place.descriptor).begin(point);
+    const { history } = await readTerms(restoration.place);
+    await new Lineage(fileSystem, paths.root, restoration.place.descriptor).begin(point);
     const position = { manifest: String(revised), blocks: 0 };
-    await writeSentMark(fileSystem, paths.root, {
+    await writeSentMarker(fileSystem, paths.root, {
       ...position,
       history,
       number,
       point,
-      ...(filling.isRewound && { isRewound: true }),
+      ...(restoration.isRewound && { isRewound: true }),
     });
   }
   writeIdentity(fileSystem, paths.root, storeId, { wal: head.wal !== undefined });
-  if (filling.options.objects === undefined) return;
+  if (restoration.options.objects === undefined) return;
   const owner = fileIdentity(join(paths.root, STORE_FILE));
-  const location = locationOf(destinationOf(filling).descriptor, fileIdentity, 0);
+  const location = locationOf(destinationOf(restoration).descriptor, fileIdentity, 0);
   await writeOwnerFile(fileSystem, paths.root, {
     key: claimKey(claimPrefix(storeId), 1, systemRandom),
     owner,
@@ -235,31 +235,31 @@ async function fill(filling: Filling): Promise<void> {
   });
 }
 
-function destinationOf({ options, paths }: Filling): ObjectStoreComponent {
+function destinationOf({ options, paths }: Restoration): ObjectStoreComponent {
   return componentOf(options.objects ?? paths.objects, paths.root);
 }
 
 /** Returns the checksums of the new objects by key. */
-async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string>> {
-  const { place, head, state, storeId: newStoreId, options } = filling;
-  const component = destinationOf(filling);
-  const into = new GuardedObjectStore(await madeWith(component, modeOf(place), filling.paths.root).open(), {
-    fence: filling.fence,
+async function copyObjects(restoration: Restoration): Promise<ReadonlyMap<string, string>> {
+  const { place, head, state, storeId: newStoreId, options } = restoration;
+  const component = destinationOf(restoration);
+  const into = new GuardedObjectStore(await madeWith(component, modeOf(place), restoration.paths.root).open(), {
+    fence: restoration.fence,
   });
-  const pool = copyPoolOf(filling.environment);
+  const pool = copyPoolOf(restoration.environment);
   try {
     await refuseReplica(into);
-    const present = await (filling.inherits === true ? inheritedObjects : presentObjects)(into, filling);
+    const present = await (restoration.inherits === true ? inheritedObjects : presentObjects)(into, restoration);
     // A location without segments may still have a claim of the store that this one replaces.
     // One that cannot be listed is left to a takeover, as is one whose owner may still be running.
     const { claims } = await listClaims(into, claimPrefix(newStoreId)).catch(() => ({ claims: [] }));
-    if (claims.length > 0 && filling.inherits !== true) await into.delete(claims.map(({ key }) => key));
+    if (claims.length > 0 && restoration.inherits !== true) await into.delete(claims.map(({ key }) => key));
     const { storeId } = head;
-    const [from, to] = [place.descriptor, fencedDescriptor(component.descriptor, filling.fence)];
+    const [from, to] = [place.descriptor, fencedDescriptor(component.descriptor, restoration.fence)];
     const jobs = factsOf(state)
       .objects.filter(({ key }) => !present.has(key))
       .map((object): CopyJob => ({ type: 'copy', from, to, storeId, newStoreId, ...object }));
-    return new Map([...present, ...(await copyAll(jobs, filling.through(pool), options))]);
+    return new Map([...present, ...(await copyAll(jobs, restoration.through(pool), options))]);
   } finally {
     await pool.close();
     await into.close();
@@ -272,7 +272,7 @@ async function copyObjects(filling: Filling): Promise<ReadonlyMap<string, string
  */
 async function presentObjects(
   into: ObjectStore,
-  { storeId, resumed, options, state }: Filling,
+  { storeId, resumed, options, state }: Restoration,
 ): Promise<Map<string, string>> {
   const present = new Map<string, string>();
   const stale: string[] = [];
@@ -306,7 +306,7 @@ async function refuseReplica(into: ObjectStore): Promise<void> {
 }
 
 /** Those that the state names. Others stay, as orphans: they may hold records that the replica never got. */
-async function inheritedObjects(into: ObjectStore, { storeId, state }: Filling): Promise<Map<string, string>> {
+async function inheritedObjects(into: ObjectStore, { storeId, state }: Restoration): Promise<Map<string, string>> {
   const present = new Map<string, string>();
   await sideBySide(factsOf(state).objects, async ({ key, checksum }) => {
     const size = await into.size(key);
@@ -318,17 +318,17 @@ async function inheritedObjects(into: ObjectStore, { storeId, state }: Filling):
   return present;
 }
 
-function markPath({ root }: StorePaths): string {
-  return join(root, RESTORE_MARK);
+function markerPath({ root }: StorePaths): string {
+  return join(root, RESTORE_MARKER);
 }
 
 /**
- * The id in the mark of an earlier attempt; `undefined` in an empty directory. Throws for one that holds a store, or
+ * The id in the marker of an earlier attempt; `undefined` in an empty directory. Throws for one that holds a store, or
  * anything else that a restore does not make.
  */
-function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undefined {
+function findMarker(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undefined {
   const names = fileSystem.listSync(paths.root);
-  const begun = names.includes(RESTORE_MARK) && !names.includes(STORE_FILE);
+  const begun = names.includes(RESTORE_MARKER) && !names.includes(STORE_FILE);
   const stranger = names.find((name) => !IGNORED_NAMES.has(name) && !(begun && RESTORE_NAMES.has(name)));
   if (stranger !== undefined) {
     throw new MillraceError(
@@ -339,11 +339,11 @@ function findMark(fileSystem: FileSystem, paths: StorePaths): Uint8Array | undef
   }
   if (!begun) return undefined;
   const storeId = new Uint8Array(STORE_ID_BYTES);
-  return readFileAtSync(fileSystem, markPath(paths), storeId) === STORE_ID_BYTES ? storeId : undefined;
+  return readFileAtSync(fileSystem, markerPath(paths), storeId) === STORE_ID_BYTES ? storeId : undefined;
 }
 
-function writeMark(fileSystem: FileSystem, paths: StorePaths, storeId: Uint8Array): void {
-  const path = markPath(paths);
+function writeMarker(fileSystem: FileSystem, paths: StorePaths, storeId: Uint8Array): void {
+  const path = markerPath(paths);
   fileSystem.removeSync(path);
   const file = fileSystem.openSync(path, { access: 'create' });
   try {

@@ -75,7 +75,7 @@ export class Upkeep {
     return consumers.repair(occasion, {
       failed: this.#retention.task.failed,
       edit: async (change) => {
-        // A standby would claim the replica's target for it.
+        // A standby would take a term in the replica's target for it.
         if (replica?.isStandby !== true) await change();
         else void new Promise<void>((resolve) => replica.gate.whenOpened(resolve)).then(change);
       },
@@ -84,10 +84,10 @@ export class Upkeep {
 
   #expire(all: boolean, signal?: AbortSignal, isLast = false): Promise<unknown> {
     const grown = this.#parts.writer?.flush.grown;
-    // A short process must not read the tables that others have filled.
-    const onlyTables = isLast ? new Set(grown) : undefined;
+    // A short process must not read the compacted streams that others have filled.
+    const onlyCompacted = isLast ? new Set(grown) : undefined;
     grown?.clear();
-    return this.#retention.pass(all, onlyTables, signal).finally(() => this.#repair(all ? 'request' : 'round'));
+    return this.#retention.pass(all, onlyCompacted, signal).finally(() => this.#repair(all ? 'request' : 'round'));
   }
 
   /** Does all that is due. */

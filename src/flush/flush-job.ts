@@ -1,6 +1,6 @@
 /**
- * The flush job: turns a filling of the ring into one segment in which each stream's records lie together. Runs in a
- * pool worker, or where a store is opened or closed, and reads the ring's memory in place.
+ * The flush job: turns a slot generation of the ring into one segment in which each stream's records lie together. Runs
+ * in a pool worker, or where a store is opened or closed, and reads the ring's memory in place.
  */
 import { assert } from '../base/assert.ts';
 import { viewOf } from '../base/bytes.ts';
@@ -16,9 +16,9 @@ import { type Frames, keptFrames, type KeptRuns } from './kept-frames.ts';
 import { LoggedPieces } from './logged-pieces.ts';
 import { RunWriter } from './run-writer.ts';
 import { groupFrames } from './slot-frames.ts';
-import { cutFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
+import { splitFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
 
-/** What is known of a stream's consumers and publishers as a filling ends, and where the stream is by then. */
+/** What is known of a stream's consumers and publishers as a slot generation ends, and where the stream is by then. */
 export interface TrackingSnapshot {
   /** In the form of `src/record/tracking-format.ts`. */
   readonly entries: Uint8Array;
@@ -31,7 +31,7 @@ export interface FlushJob {
   readonly type: 'flush';
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
-  /** Fillings that follow each other, oldest first. */
+  /** Slot generations that follow each other, oldest first. */
   readonly slots: readonly SealedSlot[];
   readonly storeId: Uint8Array;
   readonly objects: ObjectStoreDescriptor;
@@ -39,7 +39,7 @@ export interface FlushJob {
   readonly createdAt: number;
   /** Streams that are flushed without LZ4. */
   readonly compression: ReadonlyMap<number, ChunkForm>;
-  /** As of the end of the filling, by stream; also of streams that have no frame in it. */
+  /** As of the end of the slot generation, by stream; also of streams that have no frame in it. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
   /** Of its streams that still exist, by id: what is dead need not be written. Default: everything is. */
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
@@ -48,8 +48,8 @@ export interface FlushJob {
   /** The coordinator assigns offsets: those in the frames are counted by this process. */
   readonly relative: boolean;
   /** Where offsets are relative: by stream, the ascending local offsets at which a new run starts. Default none. */
-  readonly cuts?: ReadonlyMap<number, readonly number[]> | undefined;
-  /** Where offsets are relative: only these runs are written, in place of those that `cuts` would make. */
+  readonly splits?: ReadonlyMap<number, readonly number[]> | undefined;
+  /** Where offsets are relative: only these runs are written, in place of those that `splits` would make. */
   readonly kept?: KeptRuns | undefined;
   /** Ingest is light: it writes in small pieces, between which the log has its turn. */
   readonly gentle: boolean;
@@ -64,7 +64,7 @@ export interface FlushedRun extends SegmentRun {
   readonly localOffset: number;
 }
 
-/** The segment; without runs there is none, for the filling held nothing to keep. */
+/** The segment; without runs there is none, for the slot generation held nothing to keep. */
 export interface FlushedSegment {
   readonly objectKey: string;
   readonly bytes: number;
@@ -102,8 +102,8 @@ export async function runFlushJob(job: FlushJob, objects: ObjectStore, pause?: (
       if (settled.truncation !== undefined) truncations.push({ streamId, ...settled.truncation });
       const compression = job.compression.get(streamId) ?? 'lz4';
       const isTrimmed = settled.nextOffset <= logStart;
-      const cuts = job.kept?.get(streamId)?.map(([first]) => first?.at ?? 0) ?? job.cuts?.get(streamId);
-      for (const piece of cuts === undefined ? [settled] : cutFrames(view, settled, cuts)) {
+      const splits = job.kept?.get(streamId)?.map(([first]) => first?.at ?? 0) ?? job.splits?.get(streamId);
+      for (const piece of splits === undefined ? [settled] : splitFrames(view, settled, splits)) {
         const run =
           (snapshot === undefined && !isTrimmed ? runWriter.writeNow(streamId, piece, compression) : undefined) ??
           (await runWriter.write(streamId, piece, compression, snapshot?.entries, isTrimmed));
@@ -139,7 +139,7 @@ function framesOf({ ring, geometry, slots, snapshots, kept }: FlushJob): Frames 
   return kept === undefined ? frames : keptFrames(frames, kept);
 }
 
-/** Spelled out: a spread here costs 7 us a run, and a filling may have thousands. */
+/** Spelled out: a spread here costs 7 us a run, and a slot generation may have thousands. */
 function flushedRun(run: SegmentRun, trackingSnapshot: boolean, localOffset: number): FlushedRun {
   return {
     streamId: run.streamId,

@@ -1,6 +1,7 @@
 /**
- * Flushes sealed fillings: several jobs run at once, and their commits happen in the order of the log. A filling is
- * released only when its segment is committed, so a crash at any step finds its records in one of the two.
+ * Flushes sealed slot generations: several jobs run at once, and their commits happen in the order of the log. A slot
+ * generation is released only when its segment is committed, so a crash at any step finds its records in one of the
+ * two.
  */
 import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
@@ -11,7 +12,7 @@ import { inSlices } from '../base/slices.ts';
 import type { CommitAnswer, CommitCoordinator, RunCoordinator } from '../coordinator/coordinator.ts';
 import type { LaneCoordinator } from '../coordinator/embedded-coordinator.ts';
 import { isLoadFailure } from '../errors/load-failure.ts';
-import { isMillraceError, type MillraceError, unpackError, packError } from '../errors/millrace-error.ts';
+import { isMillraceError, type MillraceError, deserializeError, serializeError } from '../errors/millrace-error.ts';
 import { lostUploadAsOutage } from '../object/object-errors.ts';
 import type { ObjectStoreDescriptor } from '../object/object-store.ts';
 import { type RingGeometry, slotIndexOf } from '../ring/geometry.ts';
@@ -23,10 +24,10 @@ import type { FlushedRun, FlushedSegment, FlushJob } from './flush-job.ts';
 import type { InlineFlushes } from './inline-flushes.ts';
 import { codecsIn, logStartsOf } from './job-streams.ts';
 import type { JobRunner } from './job-runner.ts';
-import { commitLocalBatches, cutsOf, type LocalBatch } from './local-batches.ts';
-import { type LocalClaims, withClaims } from './local-claims.ts';
+import { commitLocalBatches, splitsOf, type LocalBatch } from './local-batches.ts';
+import { type LocalPendingIds, withPendingIds } from './local-pending-ids.ts';
 import { ReservedKeys } from './reserved-keys.ts';
-import { type PackedSegment, unpackSegment } from './segment-message.ts';
+import { type SerializedSegment, deserializeSegment } from './segment-message.ts';
 import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
@@ -38,9 +39,9 @@ const RETRY_FIRST = 100;
 const RETRY_MAX = 10_000;
 /** Asking for a descriptor burdens no service. */
 const SHORTAGE_RETRY_MAX = 500;
-/** A worker that ends takes only its job with it: a filling is given to so many, one after the other. */
+/** A worker that ends takes only its job with it: a slot generation is given to so many, one after the other. */
 const WORKERS_MAX = 3;
-/** A filling that loses so often lets the other process get ahead. */
+/** A slot generation that loses so often lets the other process get ahead. */
 const REFUSALS_UNPAUSED = 4;
 /** Of a commit that has batches and no object. */
 const NO_CHECKSUM = '0'.repeat(16);
@@ -51,9 +52,9 @@ export interface FlushLane {
   readonly geometry: RingGeometry;
 }
 
-/** What is still to be committed of a filling whose offsets the coordinator assigns. */
-export interface LocalFilling {
-  readonly claims: LocalClaims;
+/** What is still to be committed of a slot generation whose offsets the coordinator assigns. */
+export interface LocalSlotGeneration {
+  readonly pendingIds: LocalPendingIds;
   /** In log order. */
   readonly batches: readonly LocalBatch[];
   readonly kept: FlushJob['kept'];
@@ -74,8 +75,10 @@ export interface FlushOptions {
   /** Whether appends to the lane wait for what is being flushed, or would outrun a gentle flush. Default always. */
   readonly isPressed?: (lane: number) => boolean;
   /** Absent with a WAL. */
-  readonly local?: (slot: SealedSlot) => LocalFilling;
-  /** A filling is committed: its memory is free. Without an answer there was nothing to commit. It is awaited. */
+  readonly local?: (slot: SealedSlot) => LocalSlotGeneration;
+  /**
+   * A slot generation is committed: its memory is free. Without an answer there was nothing to commit. It is awaited.
+   */
   readonly committed: (
     slot: SealedSlot,
     segment: FlushedSegment,
@@ -95,7 +98,7 @@ export interface FlushOptions {
 
 /** A segment that is not committed yet, and when its job began, on the monotonic clock. */
 interface WrittenSegment {
-  readonly segment: FlushedSegment | PackedSegment;
+  readonly segment: FlushedSegment | SerializedSegment;
   readonly startedAt: number;
   /** Of an inline object. */
   readonly content?: Uint8Array;
@@ -138,7 +141,7 @@ export class FlushScheduler {
   /** How long a job waits for descriptors, or for its code: only `open` and `close` cannot wait for ever. */
   #shortagePatience = Infinity;
   readonly #hurry = new Signal();
-  /** By stream id, of recovered fillings. */
+  /** By stream id, of recovered slot generations. */
   readonly #logStarts = new WeakMap<readonly SealedSlot[], FlushJob['logStarts']>();
   #lastRuns: WeakRef<FlushedRun[]> | undefined;
 
@@ -153,8 +156,8 @@ export class FlushScheduler {
   }
 
   /**
-   * Flushes fillings that follow each other into one segment, oldest first, once `ready` resolves: their blocks are
-   * durable then.
+   * Flushes slot generations that follow each other into one segment, oldest first, once `ready` resolves: their blocks
+   * are durable then.
    */
   add(
     lane: FlushLane,
@@ -180,17 +183,17 @@ export class FlushScheduler {
   }
 
   /**
-   * Flushes the fillings that recovery has found, each with its snapshots. Records that were deleted or trimmed since
-   * are left out: they may be what did not fit on the disk.
+   * Flushes the slot generations that recovery has found, each with its snapshots. Records that were deleted or trimmed
+   * since are left out: they may be what did not fit on the disk.
    */
   addRecovered(
     lane: FlushLane,
-    fillings: readonly SealedSlot[],
+    slotGenerations: readonly SealedSlot[],
     snapshots: ReadonlyMap<number, FlushJob['snapshots']>,
   ): void {
-    // Side by side, every filling would add a slice to each turn of the event loop.
+    // Side by side, every slot generation would add a slice to each turn of the event loop.
     const lookups = new Turns();
-    for (const slot of fillings) {
+    for (const slot of slotGenerations) {
       const slots = [slot];
       const others = snapshots.get(slot.slotSequence)?.keys() ?? [];
       const found = lookups.take(() => logStartsOf(this.#options.coordinator, lane, slots, others));
@@ -276,7 +279,7 @@ export class FlushScheduler {
     const createdAt = clock.now();
     const compression = await inSlices(codecsIn(lane, slots, this.#options.compression()));
     const local = this.#options.local?.(slots.at(-1) as SealedSlot);
-    const cuts = await inSlices(cutsOf(local?.batches ?? []));
+    const splits = await inSlices(splitsOf(local?.batches ?? []));
     return {
       type: 'flush',
       ring,
@@ -291,15 +294,15 @@ export class FlushScheduler {
       logStarts: this.#logStarts.get(slots),
       omitted: new Set(this.omitted),
       relative: lanes === undefined,
-      cuts,
+      splits,
       kept: local?.kept,
       gentle: !this.#hurried && this.#options.isPressed?.(lane.lane) === false,
     };
   }
 
   /**
-   * Commits a segment. A machine that slept may wake up after the reservation of its key has ended: then the filling,
-   * which is still in the ring, is written again. So are the runs that the coordinator refuses.
+   * Commits a segment. A machine that slept may wake up after the reservation of its key has ended: then the slot
+   * generation, which is still in the ring, is written again. So are the runs that the coordinator refuses.
    */
   async #settle(
     lane: FlushLane,
@@ -312,7 +315,7 @@ export class FlushScheduler {
     let refusals = 0;
     for (let written = first; ; written = await this.#write(lane, slots, snapshots)) {
       try {
-        const segment = await inSlices(unpackSegment(written.segment, this.#spareRuns()));
+        const segment = await inSlices(deserializeSegment(written.segment, this.#spareRuns()));
         const answer = await this.#commit(lane, slot, segment, written);
         this.#options.inline?.answered(segment.objectKey);
         if (local === undefined || (await this.#persist(() => local.settle(segment.runs, answer)))) {
@@ -354,10 +357,10 @@ export class FlushScheduler {
     const relative = lanes === undefined;
     const wal = { lane: from.lane, slotSequence: slot.slotSequence, blockSequence: slot.lastBlock };
     const { objectKey: key, bytes, checksum, runs, truncations } = segment;
-    const { claims, batches = [] } = this.#options.local?.(slot) ?? {};
+    const { pendingIds, batches = [] } = this.#options.local?.(slot) ?? {};
     const content = written.content && this.#options.inline?.contentOfCommit(written.content);
     if (runs.length === 0) {
-      assert(truncations.length === 0, 'the run of a truncated stream says at least that it was cut');
+      assert(truncations.length === 0, 'the run of a truncated stream says at least that it was truncated');
       if (!relative) await this.#persist(() => lanes.advanceFlushed(wal));
       const unwritten = { key, bytes, checksum: NO_CHECKSUM, runs, ...content };
       if (batches.length === 0) await this.#giveUp(key);
@@ -366,8 +369,8 @@ export class FlushScheduler {
     }
     const admitted = this.#hurried ? undefined : this.#options.admit?.(runs);
     if (admitted !== undefined) await admitted;
-    const claiming = claims === undefined ? runs : await inSlices(withClaims(runs, claims));
-    const commit = { key, bytes, checksum, runs: claiming, truncations, relative, ...(relative ? content : { wal }) };
+    const withIds = pendingIds === undefined ? runs : await inSlices(withPendingIds(runs, pendingIds));
+    const commit = { key, bytes, checksum, runs: withIds, truncations, relative, ...(relative ? content : { wal }) };
     const committing = (): Promise<CommitAnswer> =>
       batches.length === 0 ? coordinator.commitObject(commit) : commitLocalBatches(coordinator, commit, runs, batches);
     const answer = await this.#persist(committing);
@@ -427,7 +430,9 @@ export class FlushScheduler {
 
   #fail(error: unknown): void {
     if (this.#failure !== undefined) return;
-    this.#failure = isMillraceError(error) ? error : unpackError(packError(error, 'ERR_MILLRACE_WORKER_DIED'));
+    this.#failure = isMillraceError(error)
+      ? error
+      : deserializeError(serializeError(error, 'ERR_MILLRACE_WORKER_DIED'));
     this.#options.failed(this.#failure);
   }
 }

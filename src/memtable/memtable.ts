@@ -8,7 +8,7 @@ import { NumberPool } from '../base/number-pool.ts';
 import { startSlices, visit } from '../base/slices.ts';
 import type { LogPositions } from '../ring/log-positions.ts';
 import { viewOf } from '../base/bytes.ts';
-import { cutFrame } from '../record/frame-cut.ts';
+import { truncatedFrame } from '../record/frame-truncation.ts';
 import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
 import { frameTimes, type TimeRange } from '../record/frame-times.ts';
 import { numberAt } from '../record/run-columns.ts';
@@ -44,9 +44,9 @@ export class Memtable {
   readonly #positions: LogPositions;
   readonly #locate: Locate;
   readonly #streams = new Map<number, StreamIndex>();
-  /** Those with frames in each filling, so that dropping one touches no other stream. */
+  /** Those with frames in each slot generation, so that dropping one touches no other stream. */
   readonly #slots = new Map<number, StreamIndex[]>();
-  /** Streams with a truncation that is in no segment yet, and the filling of their last. */
+  /** Streams with a truncation that is in no segment yet, and the slot generation of their last. */
   readonly #truncated = new Map<number, number>();
   readonly #followed: Followed;
   /** Of followed streams, the first frame that nobody was told to be durable: its log position. */
@@ -76,7 +76,7 @@ export class Memtable {
   get streamCount(): number {
     this.#indexRecent();
     if (this.#sweeps === 0) return this.#active;
-    // Until the sweep ends, a stream may count once for each unflushed filling.
+    // Until the sweep ends, a stream may count once for each unflushed slot generation.
     return Math.min(
       this.#active,
       [...this.#slots.values()].reduce((sum, { length }) => sum + length, 0),
@@ -89,7 +89,7 @@ export class Memtable {
     for (const streamId of this.#streams.keys()) if (this.#find(streamId) !== undefined) yield streamId;
   }
 
-  /** Streams with frames in a filling. */
+  /** Streams with frames in a slot generation. */
   streamsIn(slotSequence: number): number {
     this.#indexRecent();
     return this.streamsAtMostIn(slotSequence);
@@ -183,7 +183,7 @@ export class Memtable {
   #dropFlushed(index: StreamIndex): StreamIndex | undefined {
     index.dropBefore(this.#flushedEnd);
     if (index.length > 0) return index;
-    // It may have been replaced since it became empty, while a filling still lists it.
+    // It may have been replaced since it became empty, while a slot generation still lists it.
     if (index.isIdle || this.#streams.get(index.streamId) !== index) return undefined;
     index.isIdle = true;
     this.#active -= 1;
@@ -229,7 +229,7 @@ export class Memtable {
     else members.push(index);
   }
 
-  /** The filling is in a segment: forgets its frames, and those of any older one. */
+  /** The slot generation is in a segment: forgets its frames, and those of any older one. */
   dropThrough(slotSequence: number): void {
     this.#indexRecent();
     this.#times.clear();
@@ -270,7 +270,7 @@ export class Memtable {
     if (count === 0) return undefined;
     const { view, at } = this.#locate(index.position(count - 1));
     const header = readFrameHeader(view, at);
-    return Math.min(header.firstOffset + header.offsetSpan, index.cutAt(count - 1));
+    return Math.min(header.firstOffset + header.offsetSpan, index.truncatedAt(count - 1));
   }
 
   /**
@@ -302,8 +302,8 @@ export class Memtable {
   }
 
   #timesOf(index: StreamIndex, frame: number, { view, at }: FramePlace, header: FrameHeader): TimeRange {
-    const [position, isCut] = [index.position(frame), index.cutAt(frame) !== Infinity];
-    if (isCut || header.recordCount < TIMED_RECORDS_MIN) return frameTimes(view, at, header);
+    const [position, isTruncated] = [index.position(frame), index.truncatedAt(frame) !== Infinity];
+    if (isTruncated || header.recordCount < TIMED_RECORDS_MIN) return frameTimes(view, at, header);
     let times = this.#times.get(position);
     if (times === undefined) this.#times.set(position, (times = frameTimes(view, at, header)));
     return times;
@@ -357,12 +357,12 @@ export class Memtable {
     return joined(frames.reverse(), total);
   }
 
-  /** Where a frame's bytes are: in the ring, or in a copy that ends where a truncation cut it. */
+  /** Where a frame's bytes are: in the ring, or in a copy that ends where a truncation shortened it. */
   #frame(index: StreamIndex, frame: number): FramePlace {
     const whole = this.#locate(index.position(frame));
-    const cut = index.cutAt(frame);
-    if (cut === Infinity) return whole;
-    const bytes = cutFrame(whole.bytes, whole.at, cut);
+    const truncatedAt = index.truncatedAt(frame);
+    if (truncatedAt === Infinity) return whole;
+    const bytes = truncatedFrame(whole.bytes, whole.at, truncatedAt);
     return { bytes, view: viewOf(bytes), at: 0 };
   }
 }

@@ -86,10 +86,10 @@ export class RefusedIds {
     );
   }
 
-  /** A conflict with another process, which had reached `mark`, has refused the ids. */
-  conflicted([from, to]: IdRange, mark: number): void {
+  /** A conflict with another process, which had reached `lastId`, has refused the ids. */
+  conflicted([from, to]: IdRange, lastId: number): void {
     const [start, end] = this.#unjudged;
-    this.#unjudged = [mark >= from ? Math.min(mark, to) + 1 : Math.min(start, from), Math.max(end, to)];
+    this.#unjudged = [lastId >= from ? Math.min(lastId, to) + 1 : Math.min(start, from), Math.max(end, to)];
   }
 
   /** Unlike a gap, such an id may be stored, with the record of another process. */
@@ -117,11 +117,11 @@ export class RefusedIds {
 
   /**
    * The id up to which `ids` are duplicates without a look. Another process may have passed what a conflict refused, so
-   * that goes to the coordinator again. `claimed`: the last id that was appended here.
+   * that goes to the coordinator again. `pending`: the last id that was appended here.
    */
-  trusted(last: number, claimed: number, ids: readonly number[]): number {
+  trusted(last: number, pending: number, ids: readonly number[]): number {
     const [from, to] = this.#unjudged;
-    const first = from > to ? undefined : ids.find((id) => id >= from && id <= to && id > claimed);
+    const first = from > to ? undefined : ids.find((id) => id >= from && id <= to && id > pending);
     return Math.min(last, (first ?? Infinity) - 1);
   }
 

@@ -6,7 +6,7 @@ import { PUBLISHERS_MAX } from '../limits/limits.ts';
 import { isMarker, isTransientPublisher } from './tracking-eviction.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from './tracking-format.ts';
 
-export interface PublisherMark {
+export interface LastPublished {
   readonly publishingId: number;
   /** Offset of the record with that id. */
   readonly offset: number;
@@ -15,11 +15,11 @@ export interface PublisherMark {
 export class TrackingState {
   readonly #offsets = new Map<string, number>();
   /** Those that published last come last: the first one is the first to be evicted. */
-  readonly #publishers = new Map<string, PublisherMark>();
+  readonly #publishers = new Map<string, LastPublished>();
   /** Who published last, and so needs no move to the end. */
   #latest: string = '';
   /** Its entry in `#publishers`, unless that may have been removed. */
-  #latestMark: { publishingId: number; offset: number } | undefined;
+  #latestPublished: { publishingId: number; offset: number } | undefined;
   /** False saves the search for a transient publisher. */
   #mayHaveTransient: boolean = false;
 
@@ -28,14 +28,15 @@ export class TrackingState {
     return this.#offsets;
   }
 
-  /** By publisher. A mark may change with its publisher's next record. */
-  get publishers(): ReadonlyMap<string, PublisherMark> {
+  /** By publisher. A last id may change with its publisher's next record. */
+  get publishers(): ReadonlyMap<string, LastPublished> {
     return this.#publishers;
   }
 
-  publisher(reference: string): PublisherMark | undefined {
-    const mark = (reference === this.#latest ? this.#latestMark : undefined) ?? this.#publishers.get(reference);
-    return mark && { publishingId: mark.publishingId, offset: mark.offset };
+  publisher(reference: string): LastPublished | undefined {
+    const lastPublished =
+      (reference === this.#latest ? this.#latestPublished : undefined) ?? this.#publishers.get(reference);
+    return lastPublished && { publishingId: lastPublished.publishingId, offset: lastPublished.offset };
   }
 
   get isEmpty(): boolean {
@@ -48,7 +49,7 @@ export class TrackingState {
         if (!isMarker(entry.reference)) this.#offsets.set(entry.reference, entry.offset);
       } else if (entry.type === TRACKING_ENTRY.offsetRemoved) this.#offsets.delete(entry.reference);
       else if (entry.type === TRACKING_ENTRY.publisherRemoved) this.#remove(entry.reference);
-      else if (entry.type === TRACKING_ENTRY.cut) this.cut(entry.offset);
+      else if (entry.type === TRACKING_ENTRY.truncation) this.truncate(entry.offset);
       else this.published(entry.reference, entry.publishingId, entry.offset);
     }
   }
@@ -57,7 +58,7 @@ export class TrackingState {
   replace(entries: Iterable<TrackingEntry>): void {
     this.#offsets.clear();
     this.#publishers.clear();
-    this.#latestMark = undefined;
+    this.#latestPublished = undefined;
     this.apply(entries);
   }
 
@@ -69,14 +70,14 @@ export class TrackingState {
     if (reference !== this.#latest) {
       this.#publishers.delete(reference);
       this.#mayHaveTransient ||= isTransientPublisher(this.#latest);
-    } else if (this.#latestMark !== undefined) {
-      this.#latestMark.publishingId = publishingId;
-      this.#latestMark.offset = offset;
+    } else if (this.#latestPublished !== undefined) {
+      this.#latestPublished.publishingId = publishingId;
+      this.#latestPublished.offset = offset;
       return undefined;
     }
     this.#latest = reference;
-    this.#latestMark = { publishingId, offset };
-    this.#publishers.set(reference, this.#latestMark);
+    this.#latestPublished = { publishingId, offset };
+    this.#publishers.set(reference, this.#latestPublished);
     if (this.#publishers.size <= PUBLISHERS_MAX) return undefined;
     const [first] = this.#publishers.keys();
     const least = this.#oldestTransient() ?? first;
@@ -86,7 +87,7 @@ export class TrackingState {
 
   #remove(reference: string): void {
     this.#publishers.delete(reference);
-    this.#latestMark = undefined;
+    this.#latestPublished = undefined;
   }
 
   /** Never the one that published last. */
@@ -101,9 +102,9 @@ export class TrackingState {
 
   /**
    * The stream was truncated and goes on at `nextOffset`: consumers beyond it go back to its end, and publishers whose
-   * last record is cut are forgotten, for a mark must never outlive its record.
+   * last record is truncated are forgotten, for a last id must never outlive its record.
    */
-  cut(nextOffset: number): void {
+  truncate(nextOffset: number): void {
     for (const [reference, offset] of this.#offsets) {
       if (offset < nextOffset) continue;
       if (nextOffset === 0) this.#offsets.delete(reference);
@@ -118,28 +119,28 @@ export class TrackingState {
   snapshot(): TrackingEntry[] {
     const entries: TrackingEntry[] = [];
     for (const [reference, offset] of this.#offsets) entries.push({ type: TRACKING_ENTRY.offset, reference, offset });
-    for (const [reference, mark] of this.#publishers) {
-      entries.push({ type: TRACKING_ENTRY.publisher, reference, ...mark });
+    for (const [reference, lastPublished] of this.#publishers) {
+      entries.push({ type: TRACKING_ENTRY.publisher, reference, ...lastPublished });
     }
     return entries;
   }
 }
 
 /**
- * The same in fewer words: only the last entry for each reference, and in front of them the lowest cut. What is left of
- * the entries that came before a cut lies below it, so that the cut may come first.
+ * The same in fewer words: only the last entry for each reference, and in front of them the lowest truncation. What is
+ * left of the entries that came before a truncation lies below it, so that the truncation may come first.
  */
 export function coalesce(entries: readonly TrackingEntry[]): TrackingEntry[] {
   // Most streams of a flush track nothing: two maps for each of thousands are worth saving.
   if (entries.length === 0) return [];
-  let cut = Infinity;
+  let truncatedAt = Infinity;
   const consumers = new Map<string, TrackingEntry>();
   const publishers = new Map<string, TrackingEntry>();
   for (const entry of entries) {
-    if (entry.type === TRACKING_ENTRY.cut) {
-      cut = Math.min(cut, entry.offset);
+    if (entry.type === TRACKING_ENTRY.truncation) {
+      truncatedAt = Math.min(truncatedAt, entry.offset);
       for (const group of [consumers, publishers]) {
-        for (const [reference, last] of group) group.set(reference, cutEntry(last, entry.offset));
+        for (const [reference, last] of group) group.set(reference, truncatedEntry(last, entry.offset));
       }
       continue;
     }
@@ -149,11 +150,11 @@ export function coalesce(entries: readonly TrackingEntry[]): TrackingEntry[] {
     group.set(entry.reference, entry);
   }
   const last = [...consumers.values(), ...publishers.values()];
-  return cut === Infinity ? last : [{ type: TRACKING_ENTRY.cut, offset: cut }, ...last];
+  return truncatedAt === Infinity ? last : [{ type: TRACKING_ENTRY.truncation, offset: truncatedAt }, ...last];
 }
 
-/** What an entry comes to when the stream is cut at `offset`. */
-function cutEntry(entry: TrackingEntry, offset: number): TrackingEntry {
+/** What an entry comes to when the stream is truncated at `offset`. */
+function truncatedEntry(entry: TrackingEntry, offset: number): TrackingEntry {
   if (entry.type === TRACKING_ENTRY.publisher && entry.offset >= offset) {
     return { type: TRACKING_ENTRY.publisherRemoved, reference: entry.reference };
   }

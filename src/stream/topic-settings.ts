@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sideBySide } from '../base/side-by-side.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
-import { metadataTextOf, type StreamConfig, type StreamDescription, TOPIC_MARK_KEY } from '../record/stream-config.ts';
+import { metadataTextOf, type StreamConfig, type StreamDescription, TOPIC_LABEL_KEY } from '../record/stream-config.ts';
 import type { StreamContext } from './context.ts';
 import { configOf, type StreamChanges, type StreamOptions } from './stream-options.ts';
 
@@ -17,8 +17,8 @@ const PARTITIONS_AT_ONCE = 64;
 
 type Named = Pick<StreamDescription, 'name' | 'config'>;
 
-/** What matters here of the mark that the listener keeps in the metadata of each partition. */
-interface Mark {
+/** What matters here of the label that the listener keeps in the metadata of each partition. */
+interface TopicLabel {
   readonly topic?: unknown;
   readonly partitions?: unknown;
   readonly configs?: unknown;
@@ -26,19 +26,19 @@ interface Mark {
   readonly unsettled?: unknown;
 }
 
-function markOf(config: StreamConfig): Mark {
-  return config.metadata?.[TOPIC_MARK_KEY] ?? {};
+function labelOf(config: StreamConfig): TopicLabel {
+  return config.metadata?.[TOPIC_LABEL_KEY] ?? {};
 }
 
 /** The number of partitions of the topic whose partition 0 this is, and 1 for any other stream. */
 function partitionCountOf({ name, config }: Named): number {
-  const { topic, partitions } = markOf(config);
+  const { topic, partitions } = labelOf(config);
   return topic === name && typeof partitions === 'number' ? partitions : 1;
 }
 
 /** Whether the metadata only says that the stream is part of a topic which was created without configs. */
-export function hasOnlyPlainMark(config: StreamConfig): boolean {
-  return Object.keys(config.metadata ?? {}).length === 1 && JSON.stringify(markOf(config).configs) === '{}';
+export function hasOnlyPlainLabel(config: StreamConfig): boolean {
+  return Object.keys(config.metadata ?? {}).length === 1 && JSON.stringify(labelOf(config).configs) === '{}';
 }
 
 /** Whether none of the other partitions has ever had a record. */
@@ -70,7 +70,7 @@ export async function checkTopic(
   for (const { config } of await otherPartitions(context, head)) configOf({ ...config, ...values });
 }
 
-/** The head's new config, whose mark lists what `changes` name or alter as unsettled. Other streams get `wanted`. */
+/** The head's new config, whose label lists what `changes` name or alter as unsettled. Other streams get `wanted`. */
 export function announced({ name, config }: Named, changes: StreamChanges, wanted: StreamConfig): StreamConfig {
   if (partitionCountOf({ name, config: wanted }) <= 1) return wanted;
   const named = SETTINGS.filter((setting) => changes[setting] !== undefined);
@@ -79,7 +79,7 @@ export function announced({ name, config }: Named, changes: StreamChanges, wante
 }
 
 /**
- * Copies the head's unsettled settings to the other partitions, takes the list out of its mark, and returns the head.
+ * Copies the head's unsettled settings to the other partitions, takes the list out of its label, and returns the head.
  * If the head has changed meanwhile, this may have overwritten newer values with older ones, so it copies again.
  * `prepare` runs before each pass.
  */
@@ -97,7 +97,7 @@ export async function settleTopic(
     if (partitionCountOf({ name: head.name, config }) <= 1) return {};
     const added = unsettledOf(config).filter((setting) => !copied.includes(setting));
     const news = [...added, ...differences(head.config, config)];
-    const isDone = news.length === 0 && markOf(config).partitions === markOf(head.config).partitions;
+    const isDone = news.length === 0 && labelOf(config).partitions === labelOf(head.config).partitions;
     return { metadata: metadataWith(config, isDone ? undefined : [...new Set([...copied, ...news])]) };
   });
   return isUnsettled(latest) ? settleTopic(context, latest, prepare) : latest;
@@ -117,13 +117,13 @@ async function copyTo(context: StreamContext, other: StreamDescription, values: 
 }
 
 function unsettledOf(config: StreamConfig): Setting[] {
-  const { unsettled } = markOf(config);
+  const { unsettled } = labelOf(config);
   return Array.isArray(unsettled) ? SETTINGS.filter((setting) => unsettled.includes(setting)) : [];
 }
 
 function metadataWith(config: StreamConfig, unsettled: readonly Setting[] | undefined): object {
-  const { unsettled: _, ...mark } = markOf(config);
-  return { ...config.metadata, [TOPIC_MARK_KEY]: { ...mark, ...(unsettled && { unsettled }) } };
+  const { unsettled: _, ...label } = labelOf(config);
+  return { ...config.metadata, [TOPIC_LABEL_KEY]: { ...label, ...(unsettled && { unsettled }) } };
 }
 
 function valuesOf(config: StreamConfig, settings: readonly Setting[]): StreamOptions {

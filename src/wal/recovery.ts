@@ -1,6 +1,6 @@
 /**
- * Recovery of a lane: reads its slot files into the ring, finds the log in them, and hands every unflushed filling on
- * to be flushed. It writes nothing, so that recovering twice, or being killed in between, gives the same.
+ * Recovery of a lane: reads its slot files into the ring, finds the log in them, and hands every unflushed slot
+ * generation on to be flushed. It writes nothing, so that recovering twice, or being killed in between, gives the same.
  */
 import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
@@ -19,7 +19,7 @@ import { FRAME_KIND } from '../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
 import { copyLastWrite, type LastWrite } from './last-write.ts';
-import { type Damage, fillingsOf, type LogWalk, walkLog } from './log-walk.ts';
+import { type Corruption, slotGenerationsOf, type LogWalk, walkLog } from './log-walk.ts';
 import { RecoveredFrames } from './recovered-frames.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
 import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
@@ -33,19 +33,21 @@ const READ_BYTES: number = 8 * MIB;
 const FILES_AT_ONCE = 4;
 /** The block of an atomic batch may fill a slot. */
 const FRAMES_AT_ONCE = 256;
-/** So many power losses in a row may tear the first write of a filling; a header further away is damaged itself. */
-const TORN_FILLINGS_MAX: number = 2 ** 20;
+/**
+ * So many power losses in a row may tear the first write of a slot generation; a header further away is corrupt itself.
+ */
+const TORN_SLOT_GENERATIONS_MAX: number = 2 ** 20;
 
 export interface RecoveryInput extends LanePlace {
   readonly geometry: RingGeometry;
   readonly ring: SharedArrayBuffer;
-  /** The last filling that the coordinator has as segments; -1 and -1 when there is none. */
+  /** The last slot generation that the coordinator has as segments; -1 and -1 when there is none. */
   readonly flushed: LaneStart;
   /** How far a stream has come by the coordinator; `undefined` when the stream was deleted. */
   readonly stored: (streamId: number) => StreamPosition | undefined;
   /** Where the lane goes on, when its log was closed clean: only the files' headers are read then. */
   readonly clean?: LaneStart | undefined;
-  /** Skip damage and report it, instead of refusing to open. */
+  /** Skip corruption and report it, instead of refusing to open. */
   readonly salvage: boolean;
   /** Whether flushed blocks are read into the ring too, as in a salvage. Default false. */
   readonly readsAll?: boolean;
@@ -70,7 +72,7 @@ export interface RecoveryReport {
   /** Label of the row in the decision table that ended the log. */
   readonly endedBy: string;
   /** What a salvage skipped. */
-  readonly damages: readonly Damage[];
+  readonly damages: readonly Corruption[];
   /** Offsets of acknowledged records that a salvage had to give up. */
   readonly lost: readonly LostRange[];
   /** Truncations that a salvage had to give up. */
@@ -80,12 +82,12 @@ export interface RecoveryReport {
 export interface RecoveredLane {
   /** Where the lane goes on. */
   readonly start: LaneStart;
-  /** Fillings up to this one are free. */
+  /** Slot generations up to this one are free. */
   readonly released: number;
-  /** Fillings to flush, oldest first. */
-  readonly fillings: readonly SealedSlot[];
+  /** Slot generations to flush, oldest first. */
+  readonly slotGenerations: readonly SealedSlot[];
   readonly frames: RecoveredFrames;
-  /** Slot files that a salvage found missing or damaged: `rebuildSlotFiles` replaces them before the lane is opened. */
+  /** Slot files that a salvage found missing or corrupt: `rebuildSlotFiles` replaces them before the lane is opened. */
   readonly unusableFiles: readonly number[];
   readonly report: RecoveryReport;
 }
@@ -104,25 +106,25 @@ export function* recoverSlots(
   slots: readonly LoadedSlot[],
 ): Sliced<RecoveredLane & { readonly lastWrite?: LastWrite }> {
   const { flushed, geometry, clean } = input;
-  const fillings = fillingsOf(
+  const slotGenerations = slotGenerationsOf(
     slots.map(({ blocks }) => blocks),
     flushed.slotSequence,
   );
-  const walk = yield* walkLog(fillings, flushed.blockSequence + 1);
-  const [damage] = walk.damages;
-  if (damage !== undefined && !input.salvage) {
-    throw damageError(input, damage, wentRound(slots, flushed.slotSequence));
+  const walk = yield* walkLog(slotGenerations, flushed.blockSequence + 1);
+  const [corruption] = walk.corruptions;
+  if (corruption !== undefined && !input.salvage) {
+    throw corruptionError(input, corruption, wentRound(slots, flushed.slotSequence));
   }
   const lastWrite = copyLastWrite(input.ring, geometry, walk.blocks);
   yield* expandBlocks(input, walk);
   const { frames, covered, lost, lostTruncations } = yield* collectFrames(input, walk);
   const sealed = yield* sealedSlots(walk, covered);
-  const newest = fillings.at(-1)?.slotSequence ?? flushed.slotSequence;
-  const slotSequence = nextFilling(slots, newest, sealed[0], geometry);
+  const newest = slotGenerations.at(-1)?.slotSequence ?? flushed.slotSequence;
+  const slotSequence = nextSlotGeneration(slots, newest, sealed[0], geometry);
   return {
     start: clean ?? { slotSequence, blockSequence: (walk.blocks.at(-1)?.blockSequence ?? flushed.blockSequence) + 1 },
     released: (sealed[0]?.slotSequence ?? clean?.slotSequence ?? slotSequence) - 1,
-    fillings: sealed,
+    slotGenerations: sealed,
     frames,
     unusableFiles: slots.flatMap(({ usable }, index) => (usable ? [] : [index])),
     ...(lastWrite !== undefined && slots[lastWrite.slotIndex]?.usable === true && { lastWrite }),
@@ -132,7 +134,7 @@ export function* recoverSlots(
       frames: frames.length,
       records: frames.records,
       endedBy: walk.endedBy,
-      damages: walk.damages,
+      damages: walk.corruptions,
       lost,
       lostTruncations,
     },
@@ -140,18 +142,19 @@ export function* recoverSlots(
 }
 
 /**
- * The first filling that no write has touched. One that ends in dropped blocks is never continued: a stale block behind
- * the new end could follow on. Nor is one used again of which a torn write left no more than a header: where pages of
- * two attempts are alike, the second could complete a block of the first.
+ * The first slot generation that no write has touched. One that ends in dropped blocks is never continued: a stale
+ * block behind the new end could follow on. Nor is one used again of which a torn write left no more than a header:
+ * where pages of two attempts are alike, the second could complete a block of the first.
  */
-function nextFilling(
+function nextSlotGeneration(
   slots: readonly LoadedSlot[],
   newest: number,
   oldest: SealedSlot | undefined,
   geometry: RingGeometry,
 ): number {
-  // While a filling waits for its flush, the ring ends one round behind it: what claims to lie there is damage.
-  const most = oldest === undefined ? newest + TORN_FILLINGS_MAX : oldest.slotSequence + geometry.slots - 1;
+  // While a slot generation waits for its flush, the ring ends one round behind it: what claims to lie there is
+  // corruption.
+  const most = oldest === undefined ? newest + TORN_SLOT_GENERATIONS_MAX : oldest.slotSequence + geometry.slots - 1;
   const torn = slots.flatMap(({ torn }) => torn).filter((slotSequence) => slotSequence <= most);
   return torn.reduce((last, slotSequence) => Math.max(last, slotSequence), newest) + 1;
 }
@@ -162,7 +165,7 @@ type Earlier = readonly Promise<unknown>[];
 /** What a slot file gave. */
 export interface LoadedSlot {
   readonly blocks: readonly FoundBlock[];
-  /** Fillings that headers without a valid checksum name. */
+  /** Slot generations that headers without a valid checksum name. */
   readonly torn: readonly number[];
   readonly usable: boolean;
 }
@@ -193,12 +196,12 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   words.touch(slotIndex, input.salvage || input.readsAll === true ? image.length : PAGE_BYTES);
   const row = decide(FILE_TABLE, await readInto(input, path, stat, slotIndex, image, earlier));
   const usable = row.then === 'use';
-  if (!usable && !(row.then === 'damaged' && input.salvage)) throw fileError(path, row.label, row.then);
+  if (!usable && !(row.then === 'corrupt' && input.salvage)) throw fileError(path, row.label, row.then);
   if (!usable) restoreHeader(input, slotIndex, image);
   if (input.clean !== undefined) return { blocks: [], torn: [], usable };
   const isHere = (slotSequence: number): boolean => slotIndexOf(input.geometry, slotSequence) === slotIndex;
   const torn = new Set<number>();
-  const identity = { lane: input.lane, storeId: input.storeId, flushedFilling: input.flushed.slotSequence };
+  const identity = { lane: input.lane, storeId: input.storeId, flushedSlotGeneration: input.flushed.slotSequence };
   // The rest of the slot stays untouched, and takes no memory. A truncated file is salvaged as if it ended in zeros.
   const bytes = usable ? image.subarray(0, stat?.size) : image;
   const noteTorn = (slotSequence: number): unknown => torn.add(slotSequence);
@@ -222,7 +225,7 @@ function restoreHeader({ lane, storeId, geometry }: RecoveryInput, slotIndex: nu
 
 export const NOTHING_KNOWN: FileFacts = {
   present: false,
-  storeBorn: true,
+  storeCreated: true,
   headerValid: false,
   versionKnown: false,
   sameStore: false,
@@ -253,7 +256,7 @@ export function headerFacts(
   const header = readSlotHeader(new DataView(page.buffer, page.byteOffset, PAGE_BYTES));
   return {
     present: true,
-    storeBorn: true,
+    storeCreated: true,
     headerValid: isSoundHeader(page, xxh64),
     versionKnown: header.version <= SLOT_VERSION_GROWING,
     sameStore: bytesEqual(header.storeId, storeId),
@@ -332,7 +335,7 @@ function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFr
   const view = new DataView(input.ring);
   const frames = new RecoveredFrames(input.ring);
   const due = new Map<number, StreamPosition>();
-  const salvage = new Salvage(input.ring, input, walk.damages);
+  const salvage = new Salvage(input.ring, input, walk.corruptions);
   const add = (header: FrameHeader, { slotSequence, blockSequence }: FoundBlock, at: number): void => {
     const { streamId, firstOffset, offsetSpan, kind } = header;
     const stored = input.stored(streamId);
@@ -400,23 +403,24 @@ const MANIFEST_ADVICE =
   'would not recover records flushed since';
 
 /**
- * Every slot holds a filling younger than the last that was flushed, as far as the coordinator knows. A filling takes
- * the place of one that was flushed, so when the log begins too late then, what lay in front of it was flushed, too:
- * nothing of the log is missing, and the coordinator is older than it.
+ * Every slot holds a slot generation younger than the last that was flushed, as far as the coordinator knows. A slot
+ * generation takes the place of one that was flushed, so when the log begins too late then, what lay in front of it was
+ * flushed, too: nothing of the log is missing, and the coordinator is older than it.
  */
 function wentRound(slots: readonly LoadedSlot[], flushed: number): boolean {
   return slots.every(({ blocks }) => blocks.some(({ slotSequence }) => slotSequence > flushed));
 }
 
-function damageError(input: RecoveryInput, damage: Damage, roundIsFull: boolean): MillraceError {
-  const path = join(input.directory, slotFileName(input.lane, slotIndexOf(input.geometry, damage.slotSequence)));
-  const { position, blockSequence, label, resumesWith } = damage;
+function corruptionError(input: RecoveryInput, corruption: Corruption, roundIsFull: boolean): MillraceError {
+  const path = join(input.directory, slotFileName(input.lane, slotIndexOf(input.geometry, corruption.slotSequence)));
+  const { position, blockSequence, label, resumesWith } = corruption;
   return new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${path}: ${problem()}`, {
     details: { file: path, position, blockSequence, rule: label },
   });
 
   function problem(): string {
-    // All that was due of the log's first filling is gone: lost, or flushed, which an older manifest does not know.
+    // All that was due of the log's first slot generation is gone: lost, or flushed, which an older manifest does not
+    // know.
     const beginsLater = position === FIRST_BLOCK_POSITION && blockSequence === input.flushed.blockSequence + 1;
     if (label !== 'B2' && !(label === 'B5' && beginsLater)) {
       return `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label}): ${SALVAGE_ADVICE}`;
@@ -427,7 +431,7 @@ function damageError(input: RecoveryInput, damage: Damage, roundIsFull: boolean)
   }
 }
 
-/** A frame that does not continue its stream, though nothing of the log is damaged, or not enough for a salvage. */
+/** A frame that does not continue its stream, though nothing of the log is corrupt, or not enough for a salvage. */
 function gapError(streamId: number, expected: number, found: number, blockSequence: number): MillraceError {
   const mismatch = found > expected ? 'is older than' : 'does not match';
   return new MillraceError(
@@ -449,7 +453,7 @@ function frameError(input: RecoveryInput, block: FoundBlock, problem: string, at
 export function fileError(
   path: string,
   label: string,
-  decision: 'create' | 'damaged' | 'too-new' | 'foreign',
+  decision: 'create' | 'corrupt' | 'too-new' | 'foreign',
 ): MillraceError {
   const details = { file: path, position: 0, rule: label };
   if (decision === 'too-new') {

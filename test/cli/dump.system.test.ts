@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { CliHost } from './cli-process.ts';
-import { filesOf, firstFileOf, flipByte } from './damage.ts';
+import { filesOf, firstFileOf, flipByte } from './corruption.ts';
 import { startWriter, storeWith } from './store-fixture.ts';
 
 type Dump = Readonly<Record<string, unknown>> & { readonly kind: string; readonly problems: readonly string[] };
@@ -90,7 +90,7 @@ suite('dump', () => {
     fixture.remove();
   });
 
-  test('damage is named, the rest is shown, and the exit code is 1', async () => {
+  test('corruption is named, the rest is shown, and the exit code is 1', async () => {
     for (const [ending, position] of [
       ['STORE', 10],
       ['.wal', 41],
@@ -113,14 +113,14 @@ suite('dump', () => {
     }
   });
 
-  test('the clean mark shows where the log goes on', async () => {
+  test('the shutdown marker shows where the log goes on', async () => {
     const fixture = await storeWith({ values: ['a'] });
-    const mark = firstFileOf(fixture.store, '.clean');
-    const { start, flushed } = (await dumpOf(mark)) as unknown as Record<'start' | 'flushed', Record<string, number>>;
+    const marker = firstFileOf(fixture.store, '.clean');
+    const { start, flushed } = (await dumpOf(marker)) as unknown as Record<'start' | 'flushed', Record<string, number>>;
     assert.deepEqual([start['slotSequence'], flushed['slotSequence']], [1, 0]);
-    assert.match(await host.succeed(['dump', mark]), /^resumes at slot sequence +1$/m);
-    appendFileSync(mark, 'x');
-    const { code, stdout } = await host.run(['dump', mark]);
+    assert.match(await host.succeed(['dump', marker]), /^resumes at slot sequence +1$/m);
+    appendFileSync(marker, 'x');
+    const { code, stdout } = await host.run(['dump', marker]);
     assert.equal(code, 1);
     assert.match(stdout, /^damaged: expected \d+ bytes, found \d+$/m);
     fixture.remove();
@@ -135,7 +135,7 @@ suite('dump', () => {
     fixture.remove();
   });
 
-  test('a torn tail of the manifest log is no damage', async () => {
+  test('a torn tail of the manifest log is not corruption', async () => {
     const fixture = await storeWith({ values: ['a'] });
     const file = firstFileOf(fixture.store, '.log');
     appendFileSync(file, 'what a power loss left');

@@ -1,11 +1,11 @@
-/** Jobs that are too large for one claim and one commit. */
+/** Jobs that are too large for one lease and one commit. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import { atOnce } from '../../src/base/slices.ts';
 import { JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
 import type { CompactionRunner } from '../../src/compaction/rewrite/rewrite-job.ts';
-import { cutSteps, InputRuns } from '../../src/compaction/job/step-planner.ts';
+import { splitIntoSteps, InputRuns } from '../../src/compaction/job/step-planner.ts';
 import { coded } from '../support/test-store.ts';
 import { Crowd } from './crowd.ts';
 import { streamed } from './streamed-store.ts';
@@ -25,7 +25,7 @@ test('steps take every run once, and stay within their limits', async () => {
       });
       const within = { ...JOB_LIMITS, stepRuns: 7, streamInputs: 3, maxBytes: 70 };
       const taken: number[][] = objects.map(() => []);
-      for (const { inputKeys, range } of atOnce(cutSteps({ kind, inputKeys: [], hints: {} }, inputs, within))) {
+      for (const { inputKeys, range } of atOnce(splitIntoSteps({ kind, inputKeys: [], hints: {} }, inputs, within))) {
         const runs = inputKeys.map(Number).flatMap((key) => {
           const ids = objects[key]!.filter((id) => id >= range!.from && id < range!.to);
           taken[key]!.push(...ids);
@@ -47,7 +47,7 @@ test('inputs whose runs of a stream alternate share a step, beyond its runs but 
       return new InputRuns({ key: String(key), liveRuns: runs.length }).add(runs);
     });
     const within = { ...JOB_LIMITS, stepRuns: 4, maxBytes };
-    const steps = atOnce(cutSteps({ kind: 'merge', inputKeys: [], hints: {} }, inputs, within));
+    const steps = atOnce(splitIntoSteps({ kind: 'merge', inputKeys: [], hints: {} }, inputs, within));
     return steps.map(({ inputKeys }) => inputKeys.join(''));
   };
   const objects = [[0], [1, 3, 5, 7], [2, 4, 6], [8, 9, 10], [11, 12, 13]];
@@ -157,9 +157,9 @@ suite('key compaction in steps', () => {
   test('ends when a large stream is a small part of the objects that hold it', async () => {
     const crowd = await Crowd.of(100);
     const { world } = crowd;
-    const table = await world.stream('table', { cleanup: 'compact' });
+    const compacted = await world.stream('table', { cleanup: 'compact' });
     const others = crowd.ids.map((streamId) => ({ streamId, records: plain(1) }));
-    await world.append(...others, { streamId: table, records: keyed(20, 18) });
+    await world.append(...others, { streamId: compacted, records: keyed(20, 18) });
     world.clock.advance(HOUR);
     const runner: CompactionRunner = { rewrite: (job) => (world.jobs.length < 5 ? world.rewrite(job) : assert.fail()) };
     const { jobs, recordsDropped } = await world.agent({}, { limits: { keyedRecords: 8 }, runner }).compact();

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
-import { marked } from '../../src/products/kafka/topics/layout.ts';
+import { labelled } from '../../src/products/kafka/topics/layout.ts';
 import { configOf } from '../../src/stream/stream-options.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { commitRuns, makeStream, sampleRun, truncate } from '../../src/testing/coordinator/samples.ts';
@@ -18,19 +18,19 @@ export function emptiedStreams(open: OpenCoordinator): void {
     let coordinator = opened.coordinator;
     const old = { firstTimestamp: 5, lastTimestamp: 5 };
     const trimmed = await makeStream(coordinator, 'trimmed', { retention });
-    const cut = await makeStream(coordinator, 'cut', { retention });
-    await commitRuns(coordinator, [sampleRun(trimmed, 0, 1, NOW), sampleRun(cut, 0, 1, old)]);
-    await commitRuns(coordinator, [sampleRun(trimmed, 1, 1, old), sampleRun(cut, 1, 1, NOW)]);
+    const truncated = await makeStream(coordinator, 'cut', { retention });
+    await commitRuns(coordinator, [sampleRun(trimmed, 0, 1, NOW), sampleRun(truncated, 0, 1, old)]);
+    await commitRuns(coordinator, [sampleRun(trimmed, 1, 1, old), sampleRun(truncated, 1, 1, NOW)]);
     await coordinator.trim(trimmed, 1);
     opened = await opened.reopen();
     coordinator = opened.coordinator;
     await coordinator.trim(trimmed, 2);
-    await truncate(coordinator, { streamId: cut, nextOffset: 0, epoch: 1 });
+    await truncate(coordinator, { streamId: truncated, nextOffset: 0, epoch: 1 });
 
     clock.advance(1_000);
     assert.deepEqual(await coordinator.emptiedStreams(), []);
     clock.advance(1);
-    assert.deepEqual(await coordinator.emptiedStreams(), [trimmed, cut]);
+    assert.deepEqual(await coordinator.emptiedStreams(), [trimmed, truncated]);
   });
 
   test('emptied streams are listed and deleted by one rule, also after reopening', async (t) => {
@@ -38,7 +38,7 @@ export function emptiedStreams(open: OpenCoordinator): void {
     let opened = await open(clock, BENCH_TIMES);
     t.after(() => opened.dispose());
     let coordinator = opened.coordinator;
-    const metadata = marked({}, { topic: 'topic', partitions: 2, configs: {} });
+    const metadata = labelled({}, { topic: 'topic', partitions: 2, configs: {} });
     const earlier = await makeStream(coordinator, 'earlier');
     const trimmed = await makeStream(coordinator, 'trimmed', { retention, metadata: { owner: 'ann' } });
     const refilled = await makeStream(coordinator, 'refilled', { retention });

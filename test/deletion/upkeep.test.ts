@@ -14,14 +14,14 @@ const storedBytes = async (store: Store) => (await store.objects()).reduce((sum,
 const noises = (count: number, bytes: number) => Array.from({ length: count }, () => noise(bytes));
 
 suite('space', () => {
-  for (const cut of ['trim', 'truncate'] as const) {
-    test(`that a ${cut} frees within runs is reclaimed, however few of their offsets it takes`, async (t) => {
+  for (const removal of ['trim', 'truncate'] as const) {
+    test(`that a ${removal} frees within runs is reclaimed, however few of their offsets it takes`, async (t) => {
       const store = await new SimulatedHost(t).open();
       const stream = await store.stream('s');
       const parts = [noises(4, 100_000), noises(1_000, 8)];
-      for (const part of cut === 'trim' ? parts : parts.reverse()) await stream.appendMany(part);
+      for (const part of removal === 'trim' ? parts : parts.reverse()) await stream.appendMany(part);
       await store.flush();
-      await (cut === 'trim' ? stream.trim(4) : stream.truncate({ after: 999 }));
+      await (removal === 'trim' ? stream.trim(4) : stream.truncate({ after: 999 }));
       await store.flush();
       assert.equal((await store.compact()).jobs, 1);
       assert.ok((await storedBytes(store)) < 40_000);
@@ -48,12 +48,12 @@ suite('a deletion deadline', () => {
   test('erases a value that its key has replaced, in the background and not before it is due', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
-    await table.appendMany(noises(200, 100).map((value, index) => ({ key: `k${index}`, value })));
-    await table.append('SECRET', { key: 'secret' });
+    const compacted = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
+    await compacted.appendMany(noises(200, 100).map((value, index) => ({ key: `k${index}`, value })));
+    await compacted.append('SECRET', { key: 'secret' });
     await store.flush();
     await store.compact({ force: true });
-    await table.append('public', { key: 'secret' });
+    await compacted.append('public', { key: 'secret' });
     await store.flush();
     await host.pass(HOUR / 2);
     assert.ok(host.holds('SECRET'));
@@ -209,15 +209,15 @@ suite('wrong time', () => {
   test('after a jump ahead keeps tombstones for ten minutes', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { cleanup: 'compact' });
-    await table.append(null, { key: 'k' });
+    const compacted = await store.stream('table', { cleanup: 'compact' });
+    await compacted.append(null, { key: 'k' });
     await store.flush();
     await store.compact({ force: true });
     host.time.jump(host.time.now() + 20 * DAY);
     await store.compact({ force: true });
-    assert.equal((await collect(table.read())).length, 1);
+    assert.equal((await collect(compacted.read())).length, 1);
     await host.pass(11 * MINUTE);
-    assert.equal((await collect(table.read())).length, 0);
+    assert.equal((await collect(compacted.read())).length, 0);
   });
 
   for (const when of ['before', 'during'] as const) {
@@ -242,14 +242,14 @@ suite('wrong time', () => {
   test('in the timestamp of a replacing record lets no merge postpone the deadline', async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
-    const table = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
-    await table.appendMany([
+    const compacted = await store.stream('table', { ifNew: { ...STRICT, cleanup: 'compact' } });
+    await compacted.appendMany([
       { key: 'secret', value: 'SECRET' },
       { key: 'bulk', value: noise(50_000) },
     ]);
     await store.compact({ force: true });
     for (const key of ['secret', 'other']) {
-      await table.append('public', { key, timestamp: host.time.now() + 2 * HOUR });
+      await compacted.append('public', { key, timestamp: host.time.now() + 2 * HOUR });
       await store.flush();
     }
     await host.pass(HOUR, 30);

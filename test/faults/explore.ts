@@ -10,7 +10,7 @@ import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import type { RingSupply } from '../../src/testing/simulated-environment.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { PACKED_CHUNK } from '../support/stored-codecs.ts';
-import { checkStore, type Floor } from './check.ts';
+import { checkStore, type Minimum } from './check.ts';
 import { lossesAt } from './draws.ts';
 import type { Answer } from './footprint.ts';
 import { KnownDisks, type Loss } from './known-disks.ts';
@@ -35,8 +35,8 @@ const TEARS_OF_STEP = 2 ** 14;
 /** Of those in which the same is found, the log is recovered again for one in so many, and one in so many goes on. */
 const TEARS_REPEATED = 200;
 const TEARS_CONTINUED = 50;
-/** The birth of a store hardly differs between workloads: one in so many is looked at. */
-const BIRTHS_PASSED = 8;
+/** The creation of a store hardly differs between workloads: one in so many is looked at. */
+const CREATIONS_PASSED = 8;
 /** One in so many recoveries loses power itself, at so many of its steps. */
 const RECOVERIES_INTERRUPTED = 500;
 /** The same of those after a kill, of which a step has one: what they read may not be on the disk yet. */
@@ -63,7 +63,7 @@ export interface Counts extends TransferCounts {
   torn: number;
   /** Of those, the write was compressed; and of those, it held several blocks. */
   tornCompressed: number;
-  tornPacked: number;
+  tornWithBlocks: number;
   /** Power losses during the sync of a segment with packed chunks. */
   packedSyncs: number;
   workloads: number;
@@ -85,7 +85,7 @@ export function newCounts(): Counts {
     continued: 0,
     torn: 0,
     tornCompressed: 0,
-    tornPacked: 0,
+    tornWithBlocks: 0,
     packedSyncs: 0,
     workloads: 0,
     failedCalls: 0,
@@ -150,7 +150,7 @@ export async function explore(options: ExploreOptions): Promise<void> {
   let disk = new SimulatedDisk({ direct, now: () => time.now() });
   let worker = begin(disk, random.below(3) === 0 ? 4 : 2, new Oracle());
   await worker.open();
-  if (random.below(BIRTHS_PASSED) > 0) points = [];
+  if (random.below(CREATIONS_PASSED) > 0) points = [];
   for (const step of [...workload.steps, { do: 'crash', power: true, seed: 0 } as const]) {
     if (step.do !== 'crash') {
       await worker.step(step);
@@ -250,13 +250,13 @@ async function tryLossesAt(judging: Judging, torn: TornWrite | undefined): Promi
  */
 async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<void> {
   const { known, recovery, counts, decisions, isLate } = judging;
-  const outcomes = new Map<string, { readonly log: Answer; readonly found: Floor }>();
+  const outcomes = new Map<string, { readonly log: Answer; readonly found: Minimum }>();
   for (const search of torn.tears(decisions, scaled(TEARS_OF_STEP, recovery))) {
     if (isLate()) return;
     counts.states += 1;
     counts.torn += 1;
     if (torn.compressedBlocks > 0) counts.tornCompressed += 1;
-    if (torn.compressedBlocks > 1) counts.tornPacked += 1;
+    if (torn.compressedBlocks > 1) counts.tornWithBlocks += 1;
     const outcome = outcomes.get(search);
     if (outcome !== undefined && decisions.below(TEARS_REPEATED) > 0) continue;
     const loss = { ...left, isKill: false, remains: torn.on(left.remains) };
@@ -269,7 +269,7 @@ async function tryTears(judging: Judging, torn: TornWrite, left: Loss): Promise<
 }
 
 /** Opens the store, whatever is known of its disk: it has to show what was said of it, and to go on. */
-async function goOn({ recovery, counts }: Judging, { snapshot, remains }: Loss, found: Floor): Promise<void> {
+async function goOn({ recovery, counts }: Judging, { snapshot, remains }: Loss, found: Minimum): Promise<void> {
   const again = await recover({ ...recovery, disk: SimulatedDisk.of(snapshot, remains), goOn: true });
   assert.deepEqual(again, found, 'a disk shows what one showed that is read alike');
   await checkWalReader({ ...recovery, disk: SimulatedDisk.of(snapshot, remains) }, found);
@@ -280,7 +280,7 @@ async function goOn({ recovery, counts }: Judging, { snapshot, remains }: Loss, 
 async function interruptRecovery(
   counts: Counts,
   first: RecoveryOptions,
-  found: Floor,
+  found: Minimum,
   known: KnownDisks,
 ): Promise<void> {
   const drawn = (): void => {
@@ -291,7 +291,7 @@ async function interruptRecovery(
   for (let count = 0; count < STEPS_OF_RECOVERY && steps.length > 0; count += 1) {
     const { snapshot, served, during } = steps[random.below(steps.length)] as RecoveryStep;
     // What the first recovery served to a reader is there for good.
-    const again = { ...first, floor: served ? found : undefined };
+    const again = { ...first, minimum: served ? found : undefined };
     for (const loss of lossesAt(snapshot, random, STATES_OF_RECOVERY_STEP, drawn)) {
       try {
         await known.check(loss, again);

@@ -16,8 +16,8 @@ export const MANIFEST: string = `${DIRECTORY}/manifest`;
 
 /**
  * A question about a disk as it was before it was opened. What a part of the store recovers to stands for the files
- * that only its recovery reads: `manifest` for the state, and `log` for what the slot files and the clean mark give
- * when the manifest has come as far as it has.
+ * that only its recovery reads: `manifest` for the state, and `log` for what the slot files and the shutdown marker
+ * give when the manifest has come as far as it has.
  */
 export type Question = (DiskQuestion | { readonly about: 'manifest' } | { readonly about: 'log' }) & {
   /** Equal for equal questions. */
@@ -108,10 +108,10 @@ export class Footprint implements DiskReads {
 
   constructor(nodes: Nodes) {
     this.#nodes = nodes;
-    // Before a store has its identity, its manifest and its log are those of a birth that is taken back.
-    const isBorn = filesIn(nodes, DIRECTORY).has('STORE');
-    this.#log = new Set(isBorn ? filesIn(nodes, LOG).values() : []);
-    this.#manifest = new Set(isBorn ? filesIn(nodes, MANIFEST).values() : []);
+    // Before a store has its identity, its manifest and its log are those of a creation that is taken back.
+    const isCreated = filesIn(nodes, DIRECTORY).has('STORE');
+    this.#log = new Set(isCreated ? filesIn(nodes, LOG).values() : []);
+    this.#manifest = new Set(isCreated ? filesIn(nodes, MANIFEST).values() : []);
     this.#manifestFolder = numberOf(nodes, MANIFEST);
     this.#sessionToken = filesIn(nodes, LOG).get(SESSION_TOKEN);
   }

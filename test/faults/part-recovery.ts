@@ -14,7 +14,7 @@ import type { LaneStart } from '../../src/ring/producer.ts';
 import { readIdentity } from '../../src/store/directory/identity.ts';
 import type { Nodes } from '../../src/testing/disk/nodes.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
-import { readCleanMark } from '../../src/wal/clean-mark.ts';
+import { readShutdownMarker } from '../../src/wal/shutdown-marker.ts';
 import { recoverLane, type RecoveredLane, type StreamPosition } from '../../src/wal/recovery.ts';
 import { existingGeometry, type LanePlace } from '../../src/wal/slot-files.ts';
 import { type Answer, digestOfFiles, LOG, MANIFEST } from './footprint.ts';
@@ -106,7 +106,7 @@ class LogRecovery {
     const fileSystem = files.into(memory);
     const place: LanePlace = { fileSystem, directory: LOG, storeId: this.#storeId, lane: LANE };
     const flushed = this.#state.lanes.get(LANE) ?? NOTHING_FLUSHED;
-    const clean = readCleanMark(place, flushed)?.start;
+    const clean = readShutdownMarker(place, flushed)?.start;
     const stored = (streamId: number): StreamPosition | undefined => this.#state.streams.get(streamId);
     let answer: Answer;
     try {
@@ -123,17 +123,17 @@ class LogRecovery {
 
 /** All that a lane gives to whoever opens it. A block that was expanded has no checksum to stand for its frames. */
 function digestOfLane(
-  { start, released, fillings, frames, unusableFiles, report }: RecoveredLane,
+  { start, released, slotGenerations, frames, unusableFiles, report }: RecoveredLane,
   geometry: RingGeometry,
   ring: SharedArrayBuffer,
   clean: LaneStart | undefined,
 ): bigint {
   // Nothing goes by the words of the report.
   const { damages, lost, lostTruncations } = report;
-  const text = [geometry, clean, start, released, fillings, unusableFiles, damages, lost, lostTruncations];
+  const text = [geometry, clean, start, released, slotGenerations, unusableFiles, damages, lost, lostTruncations];
   const view = new DataView(ring);
   const parts: bigint[] = [...frames].map(({ at }) => BigInt(at));
-  for (const { slotSequence, endPosition } of fillings) {
+  for (const { slotSequence, endPosition } of slotGenerations) {
     const base = slotBase(geometry, slotSequence);
     for (let position = FIRST_BLOCK_POSITION; position < endPosition;) {
       const payloadBytes = payloadBytesAt(view, base + position);

@@ -1,10 +1,10 @@
-/** What the frames of a filling come to, held against a plain array that is appended to and cut. */
+/** What the frames of a slot generation come to, held against a plain array that is appended to and truncated. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
 import { type SettledFrames, settleFrames } from '../../src/flush/stream-frames.ts';
-import { cutFrame } from '../../src/record/frame-cut.ts';
+import { truncatedFrame } from '../../src/record/frame-truncation.ts';
 import { readFrameHeader } from '../../src/record/frame-reader.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
@@ -16,11 +16,11 @@ import { FrameLog, type LoggedRecord } from '../support/frame-log.ts';
 /** Readable records of what was settled. */
 function recordsOf(log: FrameLog, settled: SettledFrames): LoggedRecord[] {
   return settled.frames.flatMap((at) => {
-    const cutAt = settled.cutAt?.get(at) ?? Infinity;
+    const truncatedAt = settled.truncatedAt?.get(at) ?? Infinity;
     const frame =
-      cutAt === Infinity
+      truncatedAt === Infinity
         ? log.bytes.slice(at, at + readFrameHeader(log.view, at).frameBytes)
-        : cutFrame(log.bytes, at, cutAt);
+        : truncatedFrame(log.bytes, at, truncatedAt);
     assert.equal(readFrameHeader(viewOf(frame), 0).frameBytes, frame.length);
     const batch = RecordBatch.decode(frame, { name: 'the log', baseOffset: 0 }, 0, Infinity);
     return [...batch].map(({ offset, value, epoch }) => ({ offset, value: String(value), epoch }));
@@ -76,7 +76,7 @@ function run(log: FrameLog, move: Step, ids: Map<string, number>): void {
   }
 }
 
-test('fillings settle to the records, the end and the epoch of a plain array, however often it is cut', async () => {
+test('slot generations settle to the records, the end and the epoch of a plain array, however often it is truncated', async () => {
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const log = new FrameLog();
@@ -100,7 +100,7 @@ test('fillings settle to the records, the end and the epoch of a plain array, ho
         for (const at of frames) {
           const frame = readFrameHeader(log.view, at);
           assert.equal(frame.firstOffset, end);
-          end = settled.cutAt?.get(at) ?? end + frame.offsetSpan;
+          end = settled.truncatedAt?.get(at) ?? end + frame.offsetSpan;
         }
         assert.equal(end, settled.nextOffset);
         stored.push(...recordsOf(log, settled));
@@ -118,14 +118,14 @@ test('fillings settle to the records, the end and the epoch of a plain array, ho
   );
 });
 
-test('no tracking outlives its record: not in a filling, not behind a snapshot at any seal, not after a replay', async () => {
+test('no tracking outlives its record: not in a slot generation, not behind a snapshot at any seal, not after a replay', async () => {
   await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.array(fc.boolean(), { maxLength: 10 }), (steps, snapshots) => {
       const log = new FrameLog();
       const ids = new Map<string, number>();
       // What the log says frame by frame, as the writer follows it.
       const truth = new TrackingState();
-      // What a reader of segments finds: a snapshot or a delta for each filling.
+      // What a reader of segments finds: a snapshot or a delta for each slot generation.
       const found = new TrackingState();
       let seals = 0;
       const seal = (): void => {
@@ -137,7 +137,7 @@ test('no tracking outlives its record: not in a filling, not behind a snapshot a
         seals += 1;
         assert.deepEqual(new Map([...found.offsets].sort()), new Map([...truth.offsets].sort()));
         assert.deepEqual([...found.publishers], [...truth.publishers]);
-        // A crash before the commit is forgotten: the same filling is settled and applied again.
+        // A crash before the commit is forgotten: the same slot generation is settled and applied again.
         found.apply(settleFrames(log.view, positions).tracking);
         for (const [, { offset }] of found.publishers) assert.ok(offset < log.nextOffset);
         for (const [, offset] of found.offsets) assert.ok(offset < log.nextOffset);
@@ -151,18 +151,18 @@ test('no tracking outlives its record: not in a filling, not behind a snapshot a
   );
 });
 
-test('a truncation right where the stream ends cuts no frame, and still raises the epoch', () => {
+test('a truncation right where the stream ends shortens no frame, and still raises the epoch', () => {
   const log = new FrameLog(100);
   log.append(['a', 'b'], { reference: 'p', publishingId: 2 });
   log.truncate(102);
   const settled = settleFrames(log.view, log.positions);
-  assert.equal(settled.cutAt?.size, 0);
+  assert.equal(settled.truncatedAt?.size, 0);
   assert.equal(settled.truncation, undefined);
   assert.equal(settled.epoch, 1);
   assert.equal(settled.nextOffset, 102);
 });
 
-test('several truncations in one filling count as the deepest, under the epoch of the last that reached so far', () => {
+test('several truncations in one slot generation count as the deepest, under the epoch of the last that reached so far', () => {
   const log = new FrameLog(100);
   log.truncate(50);
   log.append(['50', '51']);

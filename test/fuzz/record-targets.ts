@@ -80,7 +80,7 @@ const frames: Target = {
 };
 
 const ENTRIES = encodeTracking([
-  { type: TRACKING_ENTRY.cut, offset: 7 },
+  { type: TRACKING_ENTRY.truncation, offset: 7 },
   { type: TRACKING_ENTRY.offset, reference: 'billing', offset: 5 },
   { type: TRACKING_ENTRY.offsetRemoved, reference: 'audit' },
   { type: TRACKING_ENTRY.publisher, reference: 'sensör-7', publishingId: 42, offset: 6 },
@@ -110,8 +110,8 @@ const extension: Target = {
   ],
   repair: () => undefined,
   run: (bytes) => {
-    const mark = readPublisherExtension(viewOf(bytes), 0, bytes.length);
-    if (mark !== undefined) assert.ok(Number.isSafeInteger(mark.publishingId) && mark.publishingId >= 0);
+    const tag = readPublisherExtension(viewOf(bytes), 0, bytes.length);
+    if (tag !== undefined) assert.ok(Number.isSafeInteger(tag.publishingId) && tag.publishingId >= 0);
   },
 };
 

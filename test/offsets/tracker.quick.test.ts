@@ -81,7 +81,7 @@ test('while the ring is full everything stored shares one turn, and goes in as i
   const second = tracker.store('b', 2, true);
   await tracker.store('a', 8, false);
   simulation.advance(20_000);
-  tracker.cut(6, 0);
+  tracker.truncate(6, 0);
   assert.equal(tracker.offset('a'), 5);
   assert.equal(simulation.log.length, 0);
   assert.ok(tracker.state.isEmpty, 'the state claims nothing that is not in the log');
@@ -162,7 +162,7 @@ test('a snapshot is due once what came since the last one outweighs it', async (
   assert.equal(tracker.stats().snapshots, 1);
 });
 
-test('however little each filling adds, a snapshot comes before opening would have to read too many runs', async () => {
+test('however little each slot generation adds, a snapshot comes before opening would have to read too many runs', async () => {
   const { tracker } = new SimulatedTracker();
   for (let index = 0; index < 10_000; index += 1) await tracker.store(`consumer ${index}`, index, false);
   await tracker.store('consumer 3', 1, true);
@@ -170,12 +170,12 @@ test('however little each filling adds, a snapshot comes before opening would ha
   assert.equal(tracker.takeSnapshot(), undefined);
   await tracker.store('consumer 3', 3, true);
   assert.notEqual(tracker.takeSnapshot(), undefined);
-  let fillings = 0;
+  let slotGenerations = 0;
   do {
-    await tracker.store('consumer 3', fillings, true);
-    fillings += 1;
+    await tracker.store('consumer 3', slotGenerations, true);
+    slotGenerations += 1;
   } while (tracker.takeSnapshot() === undefined);
-  assert.equal(fillings, TRACKING_RUNS_MAX);
+  assert.equal(slotGenerations, TRACKING_RUNS_MAX);
 });
 
 test('a snapshot that sets trimmed records free is due at once, empty or not', async () => {
@@ -235,8 +235,8 @@ test('a snapshot at any moment equals the log so far, and the deltas behind it c
           tracker.published(move.name, publishingId, move.offset);
           truth.published(move.name, publishingId, move.offset);
         } else if (move.do === 'cut') {
-          tracker.cut(move.offset, 0);
-          truth.cut(move.offset);
+          tracker.truncate(move.offset, 0);
+          truth.truncate(move.offset);
         } else if (move.do === 'seal') {
           const snapshot = tracker.takeSnapshot();
           if (snapshot === undefined) continue;
@@ -266,7 +266,7 @@ test('a truncation also takes back the offsets that are shown while batches are 
   };
   await tracker.store('a', 9, true);
   const before = placed(8);
-  tracker.cut(3, 0);
+  tracker.truncate(3, 0);
   const after = placed(1);
   assert.equal(tracker.position('a').offset, 2);
   tracker.batched.durable(before);
@@ -274,6 +274,6 @@ test('a truncation also takes back the offsets that are shown while batches are 
   tracker.batched.durable(after);
   assert.equal(tracker.position('a').offset, 1);
   placed(2);
-  tracker.cut(0, 0);
+  tracker.truncate(0, 0);
   assert.equal(tracker.position('a').offset, undefined);
 });

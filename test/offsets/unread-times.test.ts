@@ -20,18 +20,18 @@ test('the age follows offsets, trims and truncations, in the writer and in a rea
   const folder = new StoreFolder(t);
   const store = await folder.open();
   const feed = await store.feed('f', { prefix: 's' });
-  const [stream, cut] = [await store.stream('s'), await store.stream('cut')];
-  for (const each of [stream, cut]) await each.appendMany(aged(9, 8, 7, 6, -5));
+  const [stream, truncated] = [await store.stream('s'), await store.stream('cut')];
+  for (const each of [stream, truncated]) await each.appendMany(aged(9, 8, 7, 6, -5));
   await store.flush();
   const offsets = { slow: 0, early: 3, done: 4 };
   for (const [name, offset] of Object.entries(offsets)) await stream.storeOffset(name, offset, { durable: true });
   await feed.storeOffset('fed', 1, { durable: true });
-  await cut.storeOffset('cut', 1, { durable: true });
+  await truncated.storeOffset('cut', 1, { durable: true });
   assert.deepEqual(await daysIn(store), { slow: 8, early: 0, done: 0, fed: 7, cut: 7 });
   await stream.trim(3);
   await stream.appendMany(aged(2));
-  await cut.truncate({ after: 1 });
-  await cut.appendMany(aged(1));
+  await truncated.truncate({ after: 1 });
+  await truncated.appendMany(aged(1));
   const expected = { slow: 6, early: 0, done: 2, fed: 6, cut: 1 };
   assert.deepEqual(await daysIn(store), expected);
   assert.deepEqual(await daysIn(await folder.open({ readOnly: true })), expected);
@@ -41,9 +41,9 @@ test('the age follows offsets, trims and truncations, in the writer and in a rea
 
 test('a record that key compaction has removed is not unread, and neither is one that waits', async (t) => {
   const store = await openStore(t, { compaction: false });
-  const [table, jobs] = [await store.stream('table', { cleanup: 'compact' }), await store.stream('jobs')];
-  for (const each of [table, jobs]) await each.appendMany(aged(9, 8, 7));
-  await table.storeOffset('reader', 0);
+  const [compacted, jobs] = [await store.stream('table', { cleanup: 'compact' }), await store.stream('jobs')];
+  for (const each of [compacted, jobs]) await each.appendMany(aged(9, 8, 7));
+  await compacted.storeOffset('reader', 0);
   await leaveWaiting(jobs);
   assert.deepEqual(await daysIn(store), { reader: 8, deliver: 0 });
   await store.flush();

@@ -1,9 +1,9 @@
-/** Headers in frames: what is written is read, kept by cuts and filters, and never believed unchecked. */
+/** Headers in frames: what is written is read, kept by truncations and filters, and never believed unchecked. */
 import assert from 'node:assert/strict';
 import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import { viewOf } from '../../src/base/bytes.ts';
-import { cutFrame } from '../../src/record/frame-cut.ts';
+import { truncatedFrame } from '../../src/record/frame-truncation.ts';
 import { FrameFilter } from '../../src/record/frame-filter.ts';
 import { FRAME_FIELD, FRAME_FLAG } from '../../src/record/frame-format.ts';
 import { frameTimestamps, readFrameHeader } from '../../src/record/frame-reader.ts';
@@ -72,14 +72,14 @@ suite('a frame with headers', () => {
     );
   });
 
-  test('keeps them when it is cut or filtered, and loses its flag with the last of them', async () => {
+  test('keeps them when it is truncated or filtered, and loses its flag with the last of them', async () => {
     const filter = new FrameFilter();
     await fc.assert(
       fc.property(records, fc.nat(255), (written, bits) => {
         const frame = encodeFrame(written);
         const all = decode(frame);
         const below = all.slice(0, 1 + (bits % all.length));
-        checkHolds(cutFrame(frame, 0, (below.at(-1)?.offset ?? 0) + 1), below);
+        checkHolds(truncatedFrame(frame, 0, (below.at(-1)?.offset ?? 0) + 1), below);
 
         const view = viewOf(frame);
         const keeps = ({ index }: { index: number }): boolean => index === 0 || (bits & (1 << index)) !== 0;
@@ -92,7 +92,7 @@ suite('a frame with headers', () => {
   });
 
   // The key word is at 48, the key's length at 56, and the headers begin at 61 and 66.
-  const damages: readonly [string, at: number, bytes: number[], problem: string][] = [
+  const corruptions: readonly [string, at: number, bytes: number[], problem: string][] = [
     ['no flag', FRAME_FIELD.flags, [0], 'in a frame without'],
     ['a count above the limit', 50, [0x10, 0x40], '1025 headers'],
     ['a count too high', 50, [0x30], 'outside its key field'],
@@ -104,7 +104,7 @@ suite('a frame with headers', () => {
     ['a name too long', 68, [1], 'name of 257 bytes'],
     ['a last name that reaches into the value', 67, [2], 'do not end with'],
   ];
-  for (const [name, at, bytes, problem] of damages) {
+  for (const [name, at, bytes, problem] of corruptions) {
     test(`is corrupt with ${name}`, () => {
       const headers = [
         ['a', 'b'],

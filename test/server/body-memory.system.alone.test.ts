@@ -4,7 +4,7 @@ import { suite, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { lineMemory } from '../../src/codec/line-memory.ts';
 import { ByteCollector } from '../../src/products/lines/byte-collector.ts';
-import { LineCutter } from '../../src/products/lines/line-cutter.ts';
+import { LineSplitter } from '../../src/products/lines/line-splitter.ts';
 import { BodyMemory } from '../../src/products/server/body-memory.ts';
 import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { answerOf, served } from './server-fixture.ts';
@@ -20,23 +20,23 @@ function keptBytes(): number {
 suite('bodies in memory', () => {
   test('a line that arrives byte by byte takes little more memory than its bytes', () => {
     const source = Buffer.alloc(300_000, 'a');
-    const cutter = new LineCutter(lineMemory(1, 65_536), MIB, false);
+    const splitter = new LineSplitter(lineMemory(1, 65_536), MIB, false);
     const bytes = new ByteCollector();
     const before = keptBytes();
     for (let index = 0; index < source.length; index += 1) {
-      for (const _lines of cutter.cut(source.subarray(index, index + 1))) assert.fail('no line has ended');
+      for (const _lines of splitter.split(source.subarray(index, index + 1))) assert.fail('no line has ended');
       bytes.push(source.subarray(index, index + 1));
     }
     const grown = keptBytes() - before;
     assert.ok(grown < 8 * MIB, `${grown} bytes for ${2 * source.length} bytes`);
-    assert.deepEqual([cutter.pendingBytes, bytes.take().equals(source)], [source.length, true]);
+    assert.deepEqual([splitter.pendingBytes, bytes.take().equals(source)], [source.length, true]);
   });
 
   test('so many huge ones grow at once as fit, and the others go on in turn, or not at all', async () => {
     const memory = new BodyMemory(128 * MIB);
     const gone = new AbortController();
     const rooms = Array.from({ length: 5 }, (_, index) =>
-      memory.claim(index === 2 ? { withdrawal: gone.signal } : STAYING),
+      memory.roomFor(index === 2 ? { withdrawal: gone.signal } : STAYING),
     );
     const done: number[] = [];
     const waits = rooms.map((room, index) =>
@@ -45,7 +45,7 @@ suite('bodies in memory', () => {
         () => done.push(-index),
       ),
     );
-    await memory.claim(STAYING).hold(1_000);
+    await memory.roomFor(STAYING).hold(1_000);
     await setImmediate();
     assert.deepEqual(done, [0, 1]);
     gone.abort();
@@ -56,14 +56,14 @@ suite('bodies in memory', () => {
     await Promise.all(waits);
     assert.deepEqual(done, [0, 1, -2, 3, 4]);
     rooms[4]?.release();
-    await memory.claim(STAYING).hold(33 * MIB);
+    await memory.roomFor(STAYING).hold(33 * MIB);
   });
 
   test('eight large ones grow at once, however large the largest may be', async () => {
     const memory = new BodyMemory(128 * MIB);
-    const rooms = Array.from({ length: 8 }, () => memory.claim(STAYING));
+    const rooms = Array.from({ length: 8 }, () => memory.roomFor(STAYING));
     for (const room of rooms) await room.hold(MIB);
-    const ninth = memory.claim(STAYING).hold(MIB);
+    const ninth = memory.roomFor(STAYING).hold(MIB);
     assert.equal(await Promise.race([ninth, setImmediate('waiting')]), 'waiting');
     await rooms[0]?.hold(0);
     await ninth;

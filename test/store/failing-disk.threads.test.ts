@@ -33,7 +33,7 @@ test('a stream that was not opened yet can be read after the manifest takes no m
 });
 
 for (const operation of ['create', 'write', 'sync', 'rename', 'syncDirectory'] as const) {
-  test(`a mark of a clean end whose ${operation} fails holds up no closing, and nothing is lost`, async () => {
+  test(`a marker of a clean end whose ${operation} fails holds up no closing, and nothing is lost`, async () => {
     const { disk, store, open } = await reopened();
     await (await store.stream('known')).append('another');
     await store.flush();
@@ -57,7 +57,7 @@ async function stepsOf(disk: SimulatedDisk, only?: DiskOperation): Promise<DiskS
   return steps;
 }
 
-test('a birth that is killed, and then killed again while its remains are cleared, can be opened', async () => {
+test('a creation that is killed, and then killed again while its remains are cleared, can be opened', async () => {
   const everything = survivingPages(() => true);
   for (const [index, first] of (await stepsOf(new SimulatedDisk())).entries()) {
     const again = await stepsOf(SimulatedDisk.afterPowerLoss(first, everything), 'remove');
@@ -70,7 +70,7 @@ test('a birth that is killed, and then killed again while its remains are cleare
   }
 });
 
-test('a birth that fails, and loses power while it is taken back, can be begun again', async () => {
+test('a creation that fails, and loses power while it is taken back, can be begun again', async () => {
   const disk = new SimulatedDisk();
   const steps: DiskSnapshot[] = [];
   disk.onStep = ({ operation }) => {

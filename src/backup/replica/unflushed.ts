@@ -1,6 +1,6 @@
 /** Takes the durable frames that are in no segment out of a lane's ring, as pieces. */
 import type { OpenLane } from '../../store/writer/local-writer.ts';
-import { encodeChunk, type Piece, type PointFilling } from '../target/point-format.ts';
+import { encodeChunk, type Piece, type PointSlotGeneration } from '../target/point-format.ts';
 import { assert } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
 import { releaseMemory } from '../../base/release-memory.ts';
@@ -25,17 +25,17 @@ interface FramePiece extends Piece {
   readonly logged: LoggedStreams;
 }
 
-export interface Filling extends PointFilling {
+export interface SlotGeneration extends PointSlotGeneration {
   readonly slotSequence: number;
   readonly pieces: readonly FramePiece[];
 }
 
-export interface Cutting {
+export interface Splitting {
   /** It must not change meanwhile: a commit would free a slot for other records. */
   readonly state: State;
   readonly random: Random;
   /** Those of the previous point. */
-  readonly sent: readonly Filling[];
+  readonly sent: readonly SlotGeneration[];
   /** Receives the new pieces. */
   readonly contents: Map<Piece, Uint8Array>;
 }
@@ -47,22 +47,22 @@ export function durableBlocks({ ring, lane, start }: OpenLane, state: State): nu
   return new LaneWords(ring).durableBlocks(Math.max(start.blockSequence, known));
 }
 
-/** The unflushed fillings of a lane, up to `nextBlock`. */
-export function* cutLane(open: OpenLane, nextBlock: number, cutting: Cutting): Sliced<Filling[]> {
+/** The unflushed slot generations of a lane, up to `nextBlock`. */
+export function* splitLane(open: OpenLane, nextBlock: number, splitting: Splitting): Sliced<SlotGeneration[]> {
   const { lane, ring, geometry } = open;
   const { slotBytes } = geometry;
-  const fillings: Filling[] = [];
-  for (const [slotSequence, end] of yield* fillingEnds(open, nextBlock, cutting.state)) {
-    const sent = cutting.sent.find((each) => each.lane === lane && each.slotSequence === slotSequence)?.pieces ?? [];
+  const slotGenerations: SlotGeneration[] = [];
+  for (const [slotSequence, end] of yield* slotGenerationEnds(open, nextBlock, splitting.state)) {
+    const sent = splitting.sent.find((each) => each.lane === lane && each.slotSequence === slotSequence)?.pieces ?? [];
     const slot = new DataView(ring, slotBase(geometry, slotSequence), end);
-    const pieces = sent.at(-1)?.end === end ? sent : yield* extend(sent, slot, cutting);
-    fillings.push({ lane, slotBytes, slotSequence, pieces });
+    const pieces = sent.at(-1)?.end === end ? sent : yield* extend(sent, slot, splitting);
+    slotGenerations.push({ lane, slotBytes, slotSequence, pieces });
   }
-  return fillings;
+  return slotGenerations;
 }
 
-/** By the sequence of the filling, oldest first. */
-function* fillingEnds(open: OpenLane, nextBlock: number, state: State): Sliced<Map<number, number>> {
+/** By the sequence of the slot generation, oldest first. */
+function* slotGenerationEnds(open: OpenLane, nextBlock: number, state: State): Sliced<Map<number, number>> {
   const { lane, ring, geometry, start, recovered } = open;
   const flushed = state.lanes.get(lane) ?? { slotSequence: -1, blockSequence: -1 };
   const ends = new Map<number, number>();
@@ -86,7 +86,7 @@ function* fillingEnds(open: OpenLane, nextBlock: number, state: State): Sliced<M
 }
 
 /** `slot` ends with the last block to take. */
-function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting): Sliced<FramePiece[]> {
+function* extend(sent: readonly FramePiece[], slot: DataView, splitting: Splitting): Sliced<FramePiece[]> {
   const pieces = beforeNext(sent);
   let end = pieces.at(-1)?.end ?? FIRST_BLOCK_POSITION;
   while (end < slot.byteLength) {
@@ -100,8 +100,8 @@ function* extend(sent: readonly FramePiece[], slot: DataView, cutting: Cutting):
     }
     const content = Buffer.concat(chunks.map(({ encoded }) => encoded));
     for (const { encoded } of chunks) if (encoded.length > Buffer.poolSize) releaseMemory(encoded);
-    const piece = { ...newPiece(content, cutting.random), end, logged };
-    cutting.contents.set(piece, content);
+    const piece = { ...newPiece(content, splitting.random), end, logged };
+    splitting.contents.set(piece, content);
     pieces.push(piece);
     yield content.length / 1024;
   }
@@ -121,8 +121,8 @@ function chunkAt(slot: DataView, position: number, logged: LoggedStreams): Chunk
     for (let at = from; at < from + length; at += slot.getUint32(at + FRAME_FIELD.frameBytes, true)) {
       const { kind, streamId, firstOffset, offsetSpan, recordCount, epoch } = readFrameHeader(slot, at);
       if (kind === FRAME_KIND.tracking) continue;
-      const cut = kind === FRAME_KIND.truncation ? firstOffset : Infinity;
-      addLogged(logged, streamId, { records: recordCount, end: firstOffset + offsetSpan, epoch, cut });
+      const truncatedAt = kind === FRAME_KIND.truncation ? firstOffset : Infinity;
+      addLogged(logged, streamId, { records: recordCount, end: firstOffset + offsetSpan, epoch, truncatedAt });
     }
     payloads.push(new Uint8Array(slot.buffer, slot.byteOffset + from, length));
     bytes += length;

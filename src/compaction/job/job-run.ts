@@ -1,4 +1,4 @@
-/** The life of one job: claimed, kept alive, run, committed; or given up, with nothing left behind. */
+/** The life of one job: leased, kept alive, run, committed; or given up, with nothing left behind. */
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
@@ -12,8 +12,8 @@ import { isOutage, retryIf } from '../../object/retry.ts';
 import { isEarly } from '../../base/early-time.ts';
 import { DateMarkers, undatedRunsOf } from '../common/date-markers.ts';
 import type { DeadEntries } from '../rewrite/page-rewriter.ts';
-import type { Layout, PackedLayout } from '../rewrite/layout.ts';
-import { jobOutput, packLayout } from '../rewrite/layout-message.ts';
+import type { Layout, SerializedLayout } from '../rewrite/layout.ts';
+import { jobOutput, serializeLayout } from '../rewrite/layout-message.ts';
 import { planLayout } from './layout-planner.ts';
 import type { Sleep } from '../common/pace.ts';
 import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from '../rewrite/rewrite-job.ts';
@@ -30,7 +30,7 @@ export interface JobEnvironment {
   readonly clock: Clock;
   readonly sleep: Sleep;
   readonly settings: CompactionSettings;
-  /** Who claims, for people that look at the jobs of a store. */
+  /** Who takes the lease, for people that look at the jobs of a store. */
   readonly worker: string;
   /** Where keys go that do not fit in memory. Default the system's temporary directory. */
   readonly spillDirectory?: string | undefined;
@@ -40,8 +40,8 @@ export interface JobEnvironment {
   readonly mayWait?: boolean;
   /** Gives the job up. */
   readonly signal: AbortSignal;
-  /** Told the live bytes that the claim has given the job. */
-  readonly claimed?: (bytes: number) => void;
+  /** Told the live bytes that the lease has given the job. */
+  readonly leased?: (bytes: number) => void;
 }
 
 /** What a job has done; `undefined` when its inputs were no longer to be had. */
@@ -66,7 +66,7 @@ export async function runPlan(plan: JobPlan, environment: JobEnvironment): Promi
   const { coordinator, worker, settings } = environment;
   const job = await coordinator.claimJob(worker, plan, settings.lease);
   if (job === undefined) return undefined;
-  environment.claimed?.(job.inputs.reduce((sum, { runs }) => runs.reduce((of, run) => of + run.byteLength, sum), 0));
+  environment.leased?.(job.inputs.reduce((sum, { runs }) => runs.reduce((of, run) => of + run.byteLength, sum), 0));
   return new JobRun(plan, job, environment).run();
 }
 
@@ -135,7 +135,7 @@ class JobRun {
     }
   }
 
-  /** A deadline or a full disk deletes an input that died during the job: that is no damage. */
+  /** A deadline or a full disk deletes an input that died during the job: that is not corruption. */
   async #hasDeadInput(): Promise<boolean> {
     const keys = this.#job.inputs.map(({ key }) => key);
     const classes = await this.#environment.coordinator.classifyKeys(keys).catch(() => []);
@@ -155,7 +155,7 @@ class JobRun {
   }
 
   /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */
-  async #layOut(now: number): Promise<Omit<Layout, 'outputs'> & { readonly layout: PackedLayout }> {
+  async #layOut(now: number): Promise<Omit<Layout, 'outputs'> & { readonly layout: SerializedLayout }> {
     const needed = await this.#neededTracking();
     const hasLag = this.#job.streams.some(({ stream }) => stream.config.keyCompaction?.minLag !== undefined);
     const commits = await this.#commitTimes(
@@ -167,7 +167,7 @@ class JobRun {
     );
     this.#job = { ...this.#job, streams: [], inputs: this.#job.inputs.map((input) => ({ ...input, runs: [] })) };
     return {
-      layout: packLayout(layout),
+      layout: serializeLayout(layout),
       dropped: layout.dropped,
       completeTo: layout.completeTo,
       heldFrom: layout.heldFrom,
@@ -175,8 +175,8 @@ class JobRun {
   }
 
   /**
-   * Of the streams with tracking, or with runs in front of the log start, in the inputs. Asked for after the claim:
-   * from then on it can only become less.
+   * Of the streams with tracking, or with runs in front of the log start, in the inputs. Asked for after the lease
+   * began: from then on it can only become less.
    */
   async #neededTracking(): Promise<Map<number, readonly FoundRun[]>> {
     const { coordinator } = this.#environment;
@@ -209,7 +209,7 @@ class JobRun {
       : coordinator.coordinatorTime();
   }
 
-  async #rewrite(layout: PackedLayout, now: number, streamRetentions: Map<number, number>): Promise<RewriteResult> {
+  async #rewrite(layout: SerializedLayout, now: number, streamRetentions: Map<number, number>): Promise<RewriteResult> {
     const { coordinator, runner, objects, storeId, settings, spillDirectory } = this.#environment;
     const { inputKeys } = this.#plan;
     const isInline = inputKeys.some(isInlineKey);

@@ -1,4 +1,4 @@
-/** Objects whose jobs have failed: they rest, longer each time, so that one damaged object does not stop all others. */
+/** Objects whose jobs have failed: they rest, longer each time, so that one corrupt object does not stop all others. */
 import type { Clock } from '../../base/clock.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -31,7 +31,7 @@ export class RestingInputs {
     const now = this.#clock.monotonic();
     return {
       ...view,
-      objects: view.objects.map((object) => (this.isResting(object.key, now) ? { ...object, claimed: true } : object)),
+      objects: view.objects.map((object) => (this.isResting(object.key, now) ? { ...object, leased: true } : object)),
     };
   }
 

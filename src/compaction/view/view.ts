@@ -5,7 +5,7 @@ import type { StreamParts } from './stream-parts.ts';
 export interface ObjectFacts {
   readonly key: string;
   readonly bytes: number;
-  /** Without the mark of a packed object. */
+  /** Without the flag of a packed object. */
   readonly generation: number;
   readonly isPacked: boolean;
   /** It is not packed, and holds a stream with the compression `zstd`. */
@@ -14,7 +14,7 @@ export interface ObjectFacts {
   /** Largest timestamp of its records. */
   readonly lastTimestamp: number;
   /** Another job has it. */
-  readonly claimed: boolean;
+  readonly leased: boolean;
   /** Coordinator time by which a deletion deadline wants its dead bytes gone. */
   readonly rewriteBy: number | undefined;
   /** With records of deleted streams, whose rules are gone: the time that deadlines give it from its commit. */

@@ -99,19 +99,19 @@ export class LogReplay {
       }
       this.#lastBlock = this.#end.position;
       this.#end = block.end;
-      this.#holdAgainstMark();
+      this.#holdAgainstMarker();
     }
     const { sequence, position } = this.#end;
     const later = await findLaterBlock(window, this.#identity, this.#end);
     if (later !== undefined) {
       throw corrupt(window.path, position, `block ${sequence} is invalid, but a valid block follows at ${later}`);
     }
-    this.#refuseCut();
+    this.#refuseShortLog();
     this.#tornBytes = Math.max(0, window.size - position);
   }
 
-  /** Blocks are a chain: with the same one at the mark, all in front of it are the same. */
-  #holdAgainstMark(): void {
+  /** Blocks are a chain: with the same one at the marker, all in front of it are the same. */
+  #holdAgainstMarker(): void {
     const { sequence, position, previous } = this.#end;
     if (this.#reached?.sequence !== sequence) return;
     if (this.#reached.position === position && this.#reached.previous === previous) return;
@@ -119,7 +119,7 @@ export class LogReplay {
     throw corrupt(this.#handle.path, this.#lastBlock, problem);
   }
 
-  #refuseCut(): void {
+  #refuseShortLog(): void {
     const { sequence, position } = this.#end;
     if (this.#reached === undefined || this.#reached.sequence <= sequence) return;
     const problem = `the log ends here, but ended at ${this.#reached.position} when the store was closed`;

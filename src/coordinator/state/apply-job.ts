@@ -133,7 +133,7 @@ function dateReplacedValues(state: State, { stream, replacements }: StreamReplac
   for (const object of objects) backdate(state, stream, object, replacedAt);
 }
 
-/** Some of the output died between the claim and the commit, or is cut by a log start or a truncation. */
+/** Some of the output died between the start of the lease and the commit, or is cut by a log start or a truncation. */
 function mayHoldDeadBytes(state: State, object: ObjectRow, { runs }: JobCommitted['outputs'][number]): boolean {
   if (object.liveRuns < runs.length) return true;
   for (const row of rowsOf(state, object)) {

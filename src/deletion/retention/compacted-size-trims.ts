@@ -1,12 +1,12 @@
 /**
- * Applies `retention.maxBytes` to tables, the streams with `cleanup: 'compact'`. The limit counts what key compaction
- * would leave, so a table is read backwards, whether or not compaction runs.
+ * Applies `retention.maxBytes` to compacted streams, those with `cleanup: 'compact'`. The limit counts what key
+ * compaction would leave, so a compacted stream is read backwards, whether or not compaction runs.
  */
 import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
 import { isCompacted } from '../../compaction/common/generation.ts';
 import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
-import { CUT_ABOVE } from '../../coordinator/oversized.ts';
+import { TRIM_ABOVE } from '../../coordinator/oversized.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import { BatchMemory } from '../../record/record-index.ts';
@@ -14,14 +14,14 @@ import type { StreamDescription } from '../../record/stream-config.ts';
 import { LiveBytes } from './live-bytes.ts';
 import { excessEnd, type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
 
-/** How long replaced values may keep a table above its limit before the store warns. */
+/** How long replaced values may keep a compacted stream above its limit before the store warns. */
 const PATIENCE: number = 30 * 60_000;
 
 type Size = Pick<OversizedStream, 'maxBytes' | 'userBytes' | 'firstOffset'>;
 
 interface Look {
   readonly name: string;
-  /** The table is not read again while this stays, and its bytes lie between `userBytes` and `restsUpTo`. */
+  /** The stream is not read again while this stays, and its bytes lie between `userBytes` and `restsUpTo`. */
   readonly maxBytes: number;
   firstOffset: number;
   userBytes: number;
@@ -30,16 +30,16 @@ interface Look {
   warnsAt: number;
 }
 
-export class TableCuts {
+export class CompactedSizeTrims {
   readonly #source: RecordSource;
   readonly #clock: Clock;
   readonly #overfull: Set<number>;
   readonly #looks = new Map<number, Look>();
-  /** The tables whose last look found that they need key compaction. */
+  /** The compacted streams whose last look found that they need key compaction. */
   readonly #waiting = new Set<number>();
   readonly #slicer = new Slicer();
 
-  /** Keeps in `overfull` the ids of the tables that need key compaction to meet their limit. */
+  /** Keeps in `overfull` the ids of the compacted streams that need key compaction to meet their limit. */
   constructor(source: RecordSource, clock: Clock, overfull: Set<number>) {
     this.#source = source;
     this.#clock = clock;
@@ -51,7 +51,7 @@ export class TableCuts {
     for (const streamId of this.#looks.keys()) if (!due.has(streamId)) this.forget(streamId);
   }
 
-  /** Whether the last look at the table still holds. Warns if it has waited too long for key compaction. */
+  /** Whether the last look at the stream still holds. Warns if it has waited too long for key compaction. */
   rests(streamId: number, { maxBytes, userBytes, firstOffset }: Size): boolean {
     const last = this.#looks.get(streamId);
     if (last === undefined) return false;
@@ -59,7 +59,7 @@ export class TableCuts {
       // A trim takes only the oldest records, and changes nothing about the others.
       last.firstOffset = firstOffset;
       last.userBytes = Math.min(last.userBytes, userBytes);
-      last.restsUpTo = Math.min(last.restsUpTo, userBytes + (CUT_ABOVE - 1) * Math.max(maxBytes, userBytes));
+      last.restsUpTo = Math.min(last.restsUpTo, userBytes + (TRIM_ABOVE - 1) * Math.max(maxBytes, userBytes));
     }
     if (maxBytes !== last.maxBytes || userBytes < last.userBytes) {
       this.forget(streamId);
@@ -72,7 +72,7 @@ export class TableCuts {
     return firstOffset === last.firstOffset && userBytes <= last.restsUpTo;
   }
 
-  /** Where the table is to start; `undefined` if it stays as it is. */
+  /** Where the stream is to start; `undefined` if it stays as it is. */
   async find(stream: StreamDescription): Promise<RetainedFrom | undefined> {
     const { streamId, name, config } = stream;
     const { maxBytes = Infinity } = config.retention;
@@ -81,22 +81,22 @@ export class TableCuts {
     const last = this.#waiting.has(streamId) ? this.#looks.get(streamId) : undefined;
     const waited = last?.warnsAt ?? this.#clock.monotonic() + PATIENCE;
     this.forget(streamId);
-    if (userBytes <= CUT_ABOVE * maxBytes) return undefined;
+    if (userBytes <= TRIM_ABOVE * maxBytes) return undefined;
     const live = new LiveBytes();
     const remember = (start: number): void => {
-      const restsUpTo = userBytes + (CUT_ABOVE - 1) * Math.max(maxBytes, live.readBytes);
+      const restsUpTo = userBytes + (TRIM_ABOVE - 1) * Math.max(maxBytes, live.readBytes);
       const warnsAt = live.needsCompaction ? waited : Infinity;
       this.#looks.set(streamId, { name, maxBytes, firstOffset: start, userBytes, restsUpTo, warnsAt });
     };
-    const cut = await this.#cut(streamId, maxBytes, live).catch((error: unknown) => {
+    const trim = await this.#findTrim(streamId, maxBytes, live).catch((error: unknown) => {
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) remember(firstOffset);
       throw error;
     });
-    remember(cut?.offset ?? firstOffset);
+    remember(trim?.offset ?? firstOffset);
     if (live.needsCompaction) this.#waiting.add(streamId);
-    // Under `minLag`, each run that ripens would have the table copied.
+    // Under `minLag`, each run that ripens would have the stream copied.
     if (live.needsCompaction && config.keyCompaction?.minLag === undefined) this.#overfull.add(streamId);
-    return cut;
+    return trim;
   }
 
   forget(streamId: number): void {
@@ -105,7 +105,7 @@ export class TableCuts {
     this.#overfull.delete(streamId);
   }
 
-  async #cut(streamId: number, maxBytes: number, live: LiveBytes): Promise<RetainedFrom | undefined> {
+  async #findTrim(streamId: number, maxBytes: number, live: LiveBytes): Promise<RetainedFrom | undefined> {
     const { coordinator } = this.#source;
     const runs: { run: FoundRun; from: number; epoch: number }[] = [];
     for await (const found of runsOf(coordinator, streamId)) {

@@ -3,15 +3,15 @@ import type { Background } from '../../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../../append/atomic-batch.ts';
 import { type RefusedIds, refusalsOf } from '../../publishers/refused-ids.ts';
 import { SharedLookups } from '../../coordinator/shared-lookups.ts';
-import { type Coordinator, ONE_RUN, type PublisherMark } from '../../coordinator/coordinator.ts';
+import { type Coordinator, ONE_RUN, type LastPublished } from '../../coordinator/coordinator.ts';
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { SEGMENT_RUNS_MAX } from '../../limits/limits.ts';
-import type { MarkLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
+import type { LastIdLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
 import type { OriginalsSource } from '../../publishers/diskless/originals.ts';
-import { Patience } from '../../tracking/patience.ts';
+import { WaitLimit } from '../../tracking/wait-limit.ts';
 import { SharedBatchJudge } from './shared-batch-judge.ts';
-import type { SharedFilling } from '../../tracking/shared-filling.ts';
+import type { SharedSlotGeneration } from '../../tracking/shared-slot-generation.ts';
 import { SharedReferences } from './shared-references.ts';
 import { type BatchOffsets, type TrackedStream, Trackers } from '../../tracking/trackers.ts';
 
@@ -21,18 +21,23 @@ const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
   readonly #coordinator: Coordinator;
-  readonly #marks: MarkLookupsHost;
+  readonly #lastIdLookups: LastIdLookupsHost;
   readonly #background: Background;
   readonly #failed: (error: unknown) => void;
   readonly #maxInterval: number;
-  readonly #filling: SharedFilling;
+  readonly #slotGeneration: SharedSlotGeneration;
 
-  constructor(source: OriginalsSource, background: Background, maxInterval: number, filling: SharedFilling) {
+  constructor(
+    source: OriginalsSource,
+    background: Background,
+    maxInterval: number,
+    slotGeneration: SharedSlotGeneration,
+  ) {
     super();
     const { coordinator, timers } = source;
-    this.#filling = filling;
+    this.#slotGeneration = slotGeneration;
     this.#coordinator = coordinator;
-    this.#marks = { ...source, lookups: new SharedLookups(coordinator), patience: new Patience(timers) };
+    this.#lastIdLookups = { ...source, lookups: new SharedLookups(coordinator), waitLimit: new WaitLimit(timers) };
     this.#background = background;
     this.#failed = background.task('offsets').failed;
     this.#maxInterval = maxInterval;
@@ -44,7 +49,7 @@ export class SharedTrackers extends Trackers<SharedReferences> {
   }
 
   judge(appends: readonly BatchAppend[], offsets: BatchOffsets = NO_OFFSETS): BatchJudge {
-    const judge = new SharedBatchJudge(appends, offsets, this.#filling);
+    const judge = new SharedBatchJudge(appends, offsets, this.#slotGeneration);
     if (judge.entries > BATCH_ENTRIES_MAX) {
       throw new MillraceError(
         'ERR_MILLRACE_BATCH_TOO_LARGE',
@@ -60,34 +65,34 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     const { streamId } = stream;
     return new SharedReferences(streamId, {
       coordinator: this.#coordinator,
-      marks: this.#marks,
+      lastIdLookups: this.#lastIdLookups,
       clock: this.#background.clock,
       failed: this.#failed,
       maxInterval: this.#maxInterval,
       later: (milliseconds, callback) => this.#background.timers.after(milliseconds, callback),
-      claim: (reference, previousId, publishingId, offset, records) => {
-        this.#filling.claim(streamId, reference, previousId, publishingId, offset, records);
+      addPendingId: (reference, previousId, publishingId, offset, records) => {
+        this.#slotGeneration.addPendingId(streamId, reference, previousId, publishingId, offset, records);
       },
-      beforeWrite: () => this.streams.markMoves(),
+      beforeWrite: () => this.streams.flagMoves(),
       changed: () => void this.changed(stream),
     });
   }
 
   override async committedEnd(streamId: number): Promise<number | undefined> {
-    const { lookups, patience } = this.#marks;
-    return (await patience.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
+    const { lookups, waitLimit } = this.#lastIdLookups;
+    return (await waitLimit.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
   }
 
   /** The store is closing. */
   stop(): void {
-    this.#marks.patience.stop();
+    this.#lastIdLookups.waitLimit.stop();
   }
 
-  /** Asks the coordinator for a publisher's mark, and tells the stream's references. */
-  async refreshMark(streamId: number, reference: string): Promise<PublisherMark | undefined> {
-    const mark = await unlessGone(this.#coordinator.publisherMark(streamId, reference), undefined);
-    if (mark !== undefined) this.find(streamId)?.advance(reference, mark);
-    return mark;
+  /** Asks the coordinator for a publisher's last id, and tells the stream's references. */
+  async refreshLastId(streamId: number, reference: string): Promise<LastPublished | undefined> {
+    const lastPublished = await unlessGone(this.#coordinator.publisherMark(streamId, reference), undefined);
+    if (lastPublished !== undefined) this.find(streamId)?.advance(reference, lastPublished);
+    return lastPublished;
   }
 
   noteConflict(streamId: number, reference: string, skipped: readonly number[]): void {

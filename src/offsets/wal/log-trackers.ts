@@ -5,7 +5,7 @@ import type { RunCoordinator, StatusCoordinator } from '../../coordinator/coordi
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import type { TrackingSnapshot } from '../../flush/flush-job.ts';
 import type { TrackingEntry } from '../../record/tracking-format.ts';
-import { type PublisherMark, TrackingState } from '../../record/tracking-state.ts';
+import { type LastPublished, TrackingState } from '../../record/tracking-state.ts';
 import type { BatchAppend, BatchJudge } from '../../append/atomic-batch.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
@@ -31,9 +31,9 @@ export class LogTrackers extends Trackers<StreamTracker> {
   readonly #lanes: TrackingLanes;
   /** What the hosts of all trackers share. */
   readonly #host: Required<Pick<TrackerHost, 'clock' | 'settings' | 'later' | 'time'>>;
-  /** Ids of the streams that may need a snapshot as the open filling ends. */
+  /** Ids of the streams that may need a snapshot as the open slot generation ends. */
   readonly #logged = new Set<number>();
-  /** While the lane is held behind a gate: the streams that would have begun a filling. */
+  /** While the lane is held behind a gate: the streams that would have begun a slot generation. */
   #untouched: Set<number> | undefined;
 
   constructor(
@@ -111,7 +111,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
   takeSnapshots(): Map<number, TrackingSnapshot> {
     const snapshots = new Map<number, TrackingSnapshot>();
     for (const streamId of this.#logged) {
-      // A filling of one lane cannot say where streams of another one are.
+      // A slot generation of one lane cannot say where streams of another one are.
       if (this.#lanes.holds(streamId)) continue;
       this.#logged.delete(streamId);
       const stream = this.streams.find(streamId);
@@ -165,7 +165,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
   }
 
   /** The latest record of a publisher. */
-  publisher(streamId: number, reference: string): PublisherMark | undefined {
+  publisher(streamId: number, reference: string): LastPublished | undefined {
     return this.find(streamId)?.publisher(reference);
   }
 }

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { type Clock, SteadyTime } from '../../base/clock.ts';
-import type { PublisherMark, TrackedOffsets } from '../../coordinator/coordinator.ts';
+import type { LastPublished, TrackedOffsets } from '../../coordinator/coordinator.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { REFERENCES_MAX, TRACKING_FRAME_BYTES_MAX } from '../../limits/limits.ts';
 import { expiredProducers, EXPIRY_MARKER } from '../../record/producer-expiry.ts';
@@ -38,17 +38,20 @@ export interface TrackerHost {
   /** What `stats` or `isBuffering` say may have changed. */
   changed?(): void;
   /**
-   * As `changed`, and the end of the open filling may call for a snapshot. Returns whether this holds until the next
-   * `takeSnapshot`, without being said again.
+   * As `changed`, and the end of the open slot generation may call for a snapshot. Returns whether this holds until the
+   * next `takeSnapshot`, without being said again.
    */
   logged?(): boolean;
 }
 
 export class StreamTracker implements StreamReferences {
   readonly state: TrackingState;
-  /** The last publisher, if the open filling is known to name it and the host has been told of that filling. */
+  /**
+   * The last publisher, if the open slot generation is known to name it and the host has been told of that slot
+   * generation.
+   */
   #notedPublisher: string | undefined;
-  /** Whether a Kafka producer has written to the open filling. */
+  /** Whether a Kafka producer has written to the open slot generation. */
   #hasProducer = false;
   /** Whether the host has been told of a publisher's record since it last asked for `stats`. */
   #isChangeTold = false;
@@ -189,11 +192,14 @@ export class StreamTracker implements StreamReferences {
     return written;
   }
 
-  /** The stream was cut to end at `nextOffset`: consumers go back to its end, or go where that is no longer there. */
-  cut(nextOffset: number, firstOffset: number): void {
-    this.state.cut(nextOffset);
-    this.#batched?.cut(nextOffset);
-    // The runs behind the cut go, with the tracking in them: the segment that commits the cut has to hold all of it.
+  /**
+   * The stream was truncated to end at `nextOffset`: consumers go back to its end, or go where that is no longer there.
+   */
+  truncate(nextOffset: number, firstOffset: number): void {
+    this.state.truncate(nextOffset);
+    this.#batched?.truncate(nextOffset);
+    // The runs behind the truncation go, with the tracking in them: the segment that commits the truncation has to hold
+    // all of it.
     this.#unsnapshotted.wantSnapshot();
     for (const [reference, offset] of this.#pending) {
       if (offset === undefined || offset < nextOffset) continue;
@@ -220,8 +226,8 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * Lets an entry enter the log that changes nothing: a snapshot is taken as a filling ends, and where nothing is
-   * written no filling begins.
+   * Lets an entry enter the log that changes nothing: a snapshot is taken as a slot generation ends, and where nothing
+   * is written no slot generation begins.
    */
   touch(): void {
     if (this.#pending.size > 0) return;
@@ -236,7 +242,7 @@ export class StreamTracker implements StreamReferences {
     return undefined;
   }
 
-  publisher(reference: string): PublisherMark | undefined {
+  publisher(reference: string): LastPublished | undefined {
     return this.state.publisher(reference);
   }
 
@@ -259,12 +265,13 @@ export class StreamTracker implements StreamReferences {
 
   /**
    * The whole state, when what came since the last snapshot outweighs it or takes too many reads; `undefined`
-   * otherwise. Called as a filling ends, so that the snapshot holds what that filling and all before it say.
+   * otherwise. Called as a slot generation ends, so that the snapshot holds what that slot generation and all before it
+   * say.
    */
   takeSnapshot(): Uint8Array | undefined {
     this.#notedPublisher = undefined;
     if (this.#hasProducer) this.#expireProducers();
-    if (!this.#unsnapshotted.endFilling()) return undefined;
+    if (!this.#unsnapshotted.endSlotGeneration()) return undefined;
     const entries = this.state.snapshot();
     const bytes = trackingBytes(entries);
     if (!this.#unsnapshotted.outweighs(bytes)) return undefined;

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { flat } from '../../base/write-text.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { quote } from '../../errors/quote.ts';
-import { PackedValues } from '../../internal.ts';
+import { ValueRanges } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { ByteCollector } from './byte-collector.ts';
 import { type CsvHeader, findHeader, type HeaderOptions, NOT_UTF8 } from './csv-header.ts';
@@ -50,7 +50,7 @@ export class CsvTable implements Table {
     return this.#header !== undefined && this.#held.length > 0;
   }
 
-  belowHeader(lines: PackedValues): PackedValues {
+  belowHeader(lines: ValueRanges): ValueRanges {
     if (this.#header !== undefined) return lines;
     this.#hold(lines);
     this.#header = this.#takeHeader(false);
@@ -61,11 +61,11 @@ export class CsvTable implements Table {
     this.#line += lines;
   }
 
-  *push(lines: PackedValues): Generator<Rows, void> {
+  *push(lines: ValueRanges): Generator<Rows, void> {
     const isInQuotes = this.isOpen;
     const text = this.#hold(lines);
     // A long cell must not be parsed again for each chunk that cannot end it.
-    if (!isInQuotes || text.toString('latin1').replaceAll('""', '').includes('"')) yield* this.#cut(false);
+    if (!isInQuotes || text.toString('latin1').replaceAll('""', '').includes('"')) yield* this.#split(false);
     const { maxRowBytes: maxBytes } = this.#options;
     if (this.#held.length <= maxBytes) return;
     const problem = `a quote is not closed within ${maxBytes} bytes, which is the most that a row may have`;
@@ -73,7 +73,7 @@ export class CsvTable implements Table {
   }
 
   *end(): Generator<Rows, void> {
-    yield* this.#cut(true);
+    yield* this.#split(true);
     const { headerLine } = this.#options;
     if (this.#header !== undefined || headerLine === undefined) return;
     throw invalid(`the input has no header on line ${headerLine}: check --header-line`);
@@ -84,14 +84,14 @@ export class CsvTable implements Table {
     return this.#options.columns === undefined ? 'the header' : '--columns';
   }
 
-  #hold({ bytes, ranges }: PackedValues): Buffer {
+  #hold({ bytes, ranges }: ValueRanges): Buffer {
     const text = bytes.subarray(ranges[0], ranges.at(-1));
     this.#held.push(text);
     this.#held.push(LINE_END);
     return text;
   }
 
-  *#cut(isLast: boolean): Generator<Rows, void> {
+  *#split(isLast: boolean): Generator<Rows, void> {
     const header = (this.#header ??= this.#takeHeader(isLast));
     if (header === undefined) return;
     const text = this.#held.take();
@@ -122,8 +122,8 @@ export class CsvTable implements Table {
     const isFull = text.length > HEAD_BYTES_MAX;
     const { columns, headerLine } = this.#options;
     // Without a header, the first row may be as long as any other.
-    const isCut = isFull && (columns === undefined || headerLine !== undefined);
-    const head = isCut ? text.subarray(0, text.lastIndexOf(LINE_END, HEAD_BYTES_MAX) + 1) : text;
+    const isShortened = isFull && (columns === undefined || headerLine !== undefined);
+    const head = isShortened ? text.subarray(0, text.lastIndexOf(LINE_END, HEAD_BYTES_MAX) + 1) : text;
     const header = findHeader(head, !isLast && !isFull, this.#options);
     if (header === undefined && isFull) throw invalid(`the CSV header must be in the first ${HEAD_BYTES_MAX} bytes`);
     this.#held.push(text.subarray(header?.end ?? 0));
@@ -188,10 +188,10 @@ export class CsvTable implements Table {
 }
 
 /** `text` is empty or ends with LF. */
-function linesIn(text: Buffer): PackedValues {
+function linesIn(text: Buffer): ValueRanges {
   const ranges: number[] = [];
   for (let start = 0; start < text.length; start = (ranges.at(-1) as number) + 1) {
     ranges.push(start, text.indexOf(LINE_END, start));
   }
-  return new PackedValues(text, Uint32Array.from(ranges));
+  return new ValueRanges(text, Uint32Array.from(ranges));
 }

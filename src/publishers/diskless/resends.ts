@@ -1,38 +1,41 @@
-/** Judges the published records of a filling's refused runs: they are duplicates, or conflict with another process. */
+/**
+ * Judges the published records of a slot generation's refused runs: they are duplicates, or conflict with another
+ * process.
+ */
 import { addIds, type RefusedIds } from '../refused-ids.ts';
 import type { IdRange, Resent } from '../../tracking/stream-references.ts';
 import { required } from '../../base/assert.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
-import type { PublisherMark } from '../../coordinator/coordinator.ts';
+import type { LastPublished } from '../../coordinator/coordinator.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { FlushJob } from '../../flush/flush-job.ts';
 import { groupFrames } from '../../flush/slot-frames.ts';
 import { readFrameHeader } from '../../record/frame-reader.ts';
 import { RecordBatch } from '../../record/record-batch.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
-import type { FillingClaim } from '../../tracking/shared-filling.ts';
+import type { SpannedPendingId } from '../../tracking/shared-slot-generation.ts';
 
 type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
 
-/** The claims of one publisher in the refused runs, in order. */
-export interface RefusedClaims {
+/** The pending ids of one publisher in the refused runs, in order. */
+export interface RefusedPendingIds {
   readonly streamId: number;
   readonly reference: string;
-  readonly claims: FillingClaim[];
+  readonly pendingIds: SpannedPendingId[];
   /** Set by `judge`. */
-  mark?: PublisherMark | undefined;
+  lastPublished?: LastPublished | undefined;
 }
 
 /** What this process knows of the publishers of its open streams. `SharedTrackers` implements it. */
 interface KnownPublishers {
-  refreshMark(streamId: number, reference: string): Promise<PublisherMark | undefined>;
+  refreshLastId(streamId: number, reference: string): Promise<LastPublished | undefined>;
   hasConflict(streamId: number, reference: string): boolean;
   noteConflict(streamId: number, reference: string, skipped: readonly number[]): void;
   refusalsOf(streamId: number, reference: string): RefusedIds | undefined;
 }
 
-export class FillingResends {
+export class SlotGenerationResends {
   readonly #source: OriginalsSource;
   readonly #trackers: KnownPublishers;
   readonly #place: Place;
@@ -43,10 +46,10 @@ export class FillingResends {
     this.#place = place;
   }
 
-  /** Afterwards a publisher has a `conflict`, or its records up to its mark are duplicates. It may be repeated. */
-  async judge(publishers: readonly RefusedClaims[]): Promise<void> {
+  /** Afterwards a publisher has a `conflict`, or its records up to its last id are duplicates. It may be repeated. */
+  async judge(publishers: readonly RefusedPendingIds[]): Promise<void> {
     await sideBySide(publishers, async (publisher) => {
-      publisher.mark = await this.#trackers.refreshMark(publisher.streamId, publisher.reference);
+      publisher.lastPublished = await this.#trackers.refreshLastId(publisher.streamId, publisher.reference);
     });
     const searches = await inSlices(this.#searchesOf(publishers));
     await OriginalsSearch.runAll(this.#source, searches);
@@ -64,21 +67,26 @@ export class FillingResends {
       this.#trackers.noteConflict(streamId, reference, missing);
       this.#trackers.refusalsOf(streamId, reference)?.notFound(unknown);
     }
-    for (const { streamId, reference, claims, mark } of conflicting) {
-      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(claims), mark?.publishingId ?? -1);
+    for (const { streamId, reference, pendingIds, lastPublished } of conflicting) {
+      this.#trackers.refusalsOf(streamId, reference)?.conflicted(idsOf(pendingIds), lastPublished?.publishingId ?? -1);
     }
   }
 
   /** Rejects only in an outage, since a missing note must not stop the store. */
-  async #tellOthers({ streamId, reference, claims }: RefusedClaims, missing: readonly number[] = []): Promise<void> {
+  async #tellOthers(
+    { streamId, reference, pendingIds }: RefusedPendingIds,
+    missing: readonly number[] = [],
+  ): Promise<void> {
     try {
-      await this.#source.coordinator.noteRefusedIds(streamId, reference, idsOf(claims), addIds([], missing));
+      await this.#source.coordinator.noteRefusedIds(streamId, reference, idsOf(pendingIds), addIds([], missing));
     } catch (error) {
       if (!isMillraceError(error) || error.retryable) throw error;
     }
   }
 
-  /** The error for the publisher's records. It may stem from an earlier filling, whose ids they must not pass. */
+  /**
+   * The error for the publisher's records. It may stem from an earlier slot generation, whose ids they must not pass.
+   */
   conflict(streamId: number, reference: string): MillraceError | undefined {
     if (!this.#trackers.hasConflict(streamId, reference)) return undefined;
     return new MillraceError(
@@ -90,20 +98,23 @@ export class FillingResends {
     );
   }
 
-  *#searchesOf(publishers: readonly RefusedClaims[]): Sliced<OriginalsSearch[]> {
+  *#searchesOf(publishers: readonly RefusedPendingIds[]): Sliced<OriginalsSearch[]> {
     const records = yield* this.#recordsOf(new Set(publishers.map(({ streamId }) => streamId)));
     const searches: OriginalsSearch[] = [];
-    for (const { streamId, reference, claims, mark } of publishers) {
-      if (mark === undefined) continue;
+    for (const { streamId, reference, pendingIds, lastPublished } of publishers) {
+      if (lastPublished === undefined) continue;
       const resent: Resent[] = [];
-      for (const span of claims.flatMap(({ spans }) => spans)) {
-        for (let index = 0; index < span.records && span.firstId + index <= mark.publishingId; index += 1) {
-          const { key, value } = required(records.get(streamId)?.find(span.offset + index), 'a claim has its records');
+      for (const span of pendingIds.flatMap(({ spans }) => spans)) {
+        for (let index = 0; index < span.records && span.firstId + index <= lastPublished.publishingId; index += 1) {
+          const { key, value } = required(
+            records.get(streamId)?.find(span.offset + index),
+            'a pending id has its records',
+          );
           resent.push({ publishingId: span.firstId + index, key, value });
           yield 1;
         }
       }
-      if (resent.length > 0) searches.push(new OriginalsSearch(streamId, reference, mark, resent));
+      if (resent.length > 0) searches.push(new OriginalsSearch(streamId, reference, lastPublished, resent));
     }
     return searches;
   }
@@ -124,10 +135,10 @@ export class FillingResends {
   }
 }
 
-function idsOf(claims: readonly FillingClaim[]): IdRange {
-  return [claims[0]?.spans[0]?.firstId ?? 0, claims.at(-1)?.publishingId ?? 0];
+function idsOf(pendingIds: readonly SpannedPendingId[]): IdRange {
+  return [pendingIds[0]?.spans[0]?.firstId ?? 0, pendingIds.at(-1)?.publishingId ?? 0];
 }
 
-function nameOf({ streamId, reference }: Pick<RefusedClaims, 'streamId' | 'reference'>): string {
+function nameOf({ streamId, reference }: Pick<RefusedPendingIds, 'streamId' | 'reference'>): string {
   return `${streamId} ${reference}`;
 }

@@ -15,7 +15,7 @@ import type { Ledger, Query } from '../../coordinator/ledger.ts';
 import { checkContinuity, type FollowedManifest, identifyCurrent, isReplacement } from './continuity.ts';
 import { DurableLog } from './durable-log.ts';
 import { loadManifest, readCurrent } from '../../coordinator/manifest/manifest.ts';
-import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
+import { PauseMarker } from '../../coordinator/manifest/pause-marker.ts';
 import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
 import { StateGate } from '../../coordinator/state-gate.ts';
 import type { StateEvent } from '../../coordinator/state/event.ts';
@@ -27,7 +27,7 @@ const PASSES_MAX = 3;
 
 /** Follows the WAL that continues the manifest. It reports its own failures. */
 export interface LogFollower {
-  /** Reads what the WAL has behind the flushed fillings, without showing it yet. */
+  /** Reads what the WAL has behind the flushed slot generations, without showing it yet. */
   read(flushed: State['lanes']): Promise<void>;
   readonly applied: (event: StateEvent) => void;
   /** Shows what was read, as far as it continues `state`. Resolves with whether another pass should follow at once. */
@@ -47,7 +47,7 @@ export async function openFollowingCoordinator(
   await loadChecksum();
   const { fileSystem, directory, clock = systemClock } = options;
   const ledger = await FollowingLedger.open(options, clock, options.isDiskless);
-  return embeddedCoordinator(ledger, { ...options, pauseMark: new PauseMark(fileSystem, directory) });
+  return embeddedCoordinator(ledger, { ...options, pauseMarker: new PauseMarker(fileSystem, directory) });
 }
 
 export class FollowingLedger implements Ledger {
@@ -285,7 +285,7 @@ async function advance({ replay }: FollowedManifest, limit: number, gate?: State
     await replay.advance(limit, gate);
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
-    // A block caught half written looks damaged once its successor is there; by now it is whole, or it is damaged.
+    // A block caught half written looks corrupt once its successor is there; by now it is whole, or it is corrupt.
     await replay.advance(limit, gate);
   }
 }

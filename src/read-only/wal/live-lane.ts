@@ -10,7 +10,7 @@ import { ringBytes, type RingGeometry, slotBase, slotIndexOf } from '../../ring/
 import type { LaneStart } from '../../ring/producer.ts';
 import { walkBlock } from '../../wal/expand.ts';
 import { type Image, LiveSlot } from './live-slot.ts';
-import { fillingsOf, walkLog } from '../../wal/log-walk.ts';
+import { slotGenerationsOf, walkLog } from '../../wal/log-walk.ts';
 import { decide, FILE_TABLE, type FileDecision, type FileFacts } from '../../wal/recovery-table.ts';
 import {
   fileError,
@@ -35,7 +35,7 @@ interface Finding {
 
 const FILE_PROBLEMS: Readonly<Record<Exclude<FileDecision, 'use'>, string>> = {
   create: 'missing',
-  damaged: 'missing or corrupt',
+  corrupt: 'missing or corrupt',
   'too-new': 'written by a newer millrace',
   foreign: 'belongs to another store',
 };
@@ -56,7 +56,7 @@ export class LiveLane {
   constructor(place: LanePlace, memory: 'ring' | 'slots' = 'ring') {
     const { fileSystem, directory, lane } = place;
     const geometry = existingGeometry(fileSystem, directory, lane);
-    if (geometry === undefined) throw fileError(join(directory, slotFileName(lane, 0)), 'F3', 'damaged');
+    if (geometry === undefined) throw fileError(join(directory, slotFileName(lane, 0)), 'F3', 'corrupt');
     this.#place = place;
     this.lane = lane;
     this.geometry = geometry;
@@ -90,7 +90,7 @@ export class LiveLane {
     if (!scans) return;
     for (const { file, copy } of files) await copy.load(file, flushed.slotSequence);
     // The file that would continue the log looks erased or flushed also if its first block is corrupt.
-    const last = Math.max(flushed.slotSequence, ...this.slots.map(({ filling }) => filling));
+    const last = Math.max(flushed.slotSequence, ...this.slots.map(({ slotGeneration }) => slotGeneration));
     const { file, copy } = files[slotIndexOf(this.geometry, last + 1)] as OpenSlot;
     if (copy.blocks.length === 0) await copy.load(file, flushed.slotSequence, false);
   }
@@ -135,10 +135,10 @@ export class LiveLane {
         if (then !== 'use') files.push({ file, problem: `${FILE_PROBLEMS[then]} (${label})` });
         usable.push(then === 'use' ? copy.blocks : []);
       }
-      const walk = await inSlices(walkLog(fillingsOf(usable, flushed.slotSequence), flushed.blockSequence + 1));
+      const walk = await inSlices(walkLog(slotGenerationsOf(usable, flushed.slotSequence), flushed.blockSequence + 1));
       const images = new Map(usable.flatMap((all, index) => all.map((block) => [block, this.slots[index]?.image])));
       for (const block of walk.blocks) walkBlock((images.get(block) as Image).bytes, block, visit);
-      const blocks = walk.damages.map(({ slotSequence, blockSequence, position, label }) => ({
+      const blocks = walk.corruptions.map(({ slotSequence, blockSequence, position, label }) => ({
         file: slotFileName(this.lane, slotIndexOf(this.geometry, slotSequence)),
         problem: `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label})`,
       }));

@@ -7,7 +7,7 @@ import { CompactionAgent } from '../../compaction/agent.ts';
 import type { Room } from '../../compaction/plan/plan-share.ts';
 import { embeddedCoordinator, type LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import type { Ledger } from '../../coordinator/ledger.ts';
-import { PauseMark } from '../../coordinator/manifest/pause-mark.ts';
+import { PauseMarker } from '../../coordinator/manifest/pause-marker.ts';
 import { type TimedCoordinator, timedCoordinator } from '../../coordinator/timed-coordinator.ts';
 import { IndexPruner } from '../../feeds/pruning/index-pruner.ts';
 import { MIB } from '../../limits/limits.ts';
@@ -19,7 +19,7 @@ import type { JobPool, StoreEnvironment } from '../config/environment.ts';
 import type { JobContext } from '../config/job-context.ts';
 import { keepsDumps, type Settings } from '../config/options.ts';
 import { StoreMemory } from '../config/store-memory.ts';
-import { prepareDirectory } from '../directory/birth.ts';
+import { prepareDirectory } from '../directory/creation.ts';
 import type { StoreLock } from '../directory/lock.ts';
 import type { StorePaths } from '../directory/paths.ts';
 import { ClockTrust } from '../../deletion/retention/clock-trust.ts';
@@ -67,8 +67,8 @@ export function coordinatorOver(
   { paths, storeId }: StoreDirectory,
 ): TimedCoordinator<LocalCoordinator> {
   opened.push(() => ledger.close());
-  const pauseMark = new PauseMark(fileSystem, paths.manifest);
-  return timedCoordinator(embeddedCoordinator(ledger, { storeId, pauseMark, random }), clock);
+  const pauseMarker = new PauseMarker(fileSystem, paths.manifest);
+  return timedCoordinator(embeddedCoordinator(ledger, { storeId, pauseMarker, random }), clock);
 }
 
 export function backupSubject(

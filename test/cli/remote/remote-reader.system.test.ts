@@ -12,7 +12,7 @@ import { until } from '../../support/child-processes.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
 import { watchedStores } from '../../support/watched-stores.ts';
 import { finished, nextLines } from '../cli-process.ts';
-import { filesOf, flipByte } from '../damage.ts';
+import { filesOf, flipByte } from '../corruption.ts';
 import { proxiedStream, remoteStream, startCommand } from './remote-fixture.ts';
 
 const VALUES = Array.from({ length: 200 }, (_, index) => `é ${index}`);

@@ -44,7 +44,7 @@ for (const kind of ['default merges', 'forced merges', 'key compaction']) {
   });
 }
 
-test('a limit that is set or lowered cuts a large run, down to the newest record', async (t) => {
+test('a limit that is set or lowered trims a large run, down to the newest record', async (t) => {
   const host = new SimulatedHost(t);
   const store = await host.open();
   const log = await store.stream('log');
@@ -58,7 +58,7 @@ test('a limit that is set or lowered cuts a large run, down to the newest record
 });
 
 for (const cleanup of ['delete', 'compact'] as const) {
-  test(`a lower limit cuts the only run of a quiet stream with cleanup ${cleanup}`, async (t) => {
+  test(`a lower limit trims the only run of a quiet stream with cleanup ${cleanup}`, async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
     const log = await store.stream('log', { cleanup });
@@ -73,7 +73,7 @@ for (const cleanup of ['delete', 'compact'] as const) {
 }
 
 for (const compression of ['zstd', 'lz4'] as const) {
-  test(`one compact() cuts a flush above the limit and frees its space, with ${compression}`, async (t) => {
+  test(`one compact() trims a flush above the limit and frees its space, with ${compression}`, async (t) => {
     const store = await new SimulatedHost(t).open();
     const log = await store.stream('log', { compression });
     await log.appendMany(records(1_000));
@@ -86,7 +86,7 @@ for (const compression of ['zstd', 'lz4'] as const) {
   });
 }
 
-test('truncated records do not count towards what a cut keeps', async (t) => {
+test('truncated records do not count towards what a trim keeps', async (t) => {
   const store = await new SimulatedHost(t).open();
   const log = await store.stream('log');
   await merge(store, [log], records(20), records(20));
@@ -99,7 +99,7 @@ test('truncated records do not count towards what a cut keeps', async (t) => {
   assert.equal(await countOf(log), 21);
 });
 
-test('records of uneven size are cut exactly, and not read again until the stream has grown', async (t) => {
+test('records of uneven size are trimmed exactly, and not read again until the stream has grown', async (t) => {
   const host = new SimulatedHost(t);
   const store = await host.open();
   const log = await store.stream('log');
@@ -117,7 +117,7 @@ test('records of uneven size are cut exactly, and not read again until the strea
   assert.deepEqual(await after(2), [80, 2]);
 });
 
-test('the next process reads nothing of idle streams that were cut', async (t) => {
+test('the next process reads nothing of idle streams that were trimmed', async (t) => {
   const host = new SimulatedHost(t);
   const store = await host.open();
   const streams = await Promise.all(numbered(100, 's').map((name) => store.stream(name)));
@@ -133,27 +133,27 @@ test('the next process reads nothing of idle streams that were cut', async (t) =
   assert.equal(reads.mock.callCount(), 0);
 });
 
-for (const [keys, idleTables] of [
+for (const [keys, idleCompacted] of [
   [70, 0],
   [20, 10],
 ] as const) {
-  test(`a table at ${keys}% of its limit keeps its keys while one is hot, beside ${idleTables} others`, async (t) => {
+  test(`a compacted stream at ${keys}% of its limit keeps its keys while one is hot, beside ${idleCompacted} others`, async (t) => {
     const host = new SimulatedHost(t);
     const store = await host.open();
     store.pauseCompaction();
     const rows = (count: number) => numbered(count, 'k').map((key) => ({ key, value: noise(1_000) }));
     const config = { cleanup: 'compact', retention: { maxBytes: 100_000 } } as const;
-    for (const name of numbered(idleTables, 'idle'))
+    for (const name of numbered(idleCompacted, 'idle'))
       await (await store.stream(name, { ifNew: config })).appendMany(rows(40));
-    const table = await store.stream('table', { ifNew: config });
-    await table.appendMany(rows(keys));
+    const compacted = await store.stream('table', { ifNew: config });
+    await compacted.appendMany(rows(keys));
     for (let turn = 0; turn < 40; turn += 1) {
       await store.flush();
       await host.pass(20 * MINUTE, 1);
       await store.compact();
-      await table.appendMany([1, 1, 1, 1].flatMap(rows));
+      await compacted.appendMany([1, 1, 1, 1].flatMap(rows));
     }
-    assert.equal(new Set((await collect(table.read())).map(({ key }) => String(key))).size, keys);
+    assert.equal(new Set((await collect(compacted.read())).map(({ key }) => String(key))).size, keys);
   });
 }
 
@@ -180,11 +180,11 @@ for (const name of ['maxAge', 'maxBytes']) {
 
 test('tombstones that wait for their expiry push no live key out', async (t) => {
   const store = await new SimulatedHost(t).open();
-  const table = await store.stream('table', { cleanup: 'compact' });
+  const compacted = await store.stream('table', { cleanup: 'compact' });
   const tombstones = records(40).map((key) => ({ key, value: null }));
-  await merge(store, [table], [{ key: 'live', value: 'value' }], tombstones);
-  await table.configure({ retention: { maxBytes: 1_000 } });
-  await flushOneMore(store, [table]);
+  await merge(store, [compacted], [{ key: 'live', value: 'value' }], tombstones);
+  await compacted.configure({ retention: { maxBytes: 1_000 } });
+  await flushOneMore(store, [compacted]);
   await store.compact();
-  assert.equal((await table.info()).firstOffset, 0);
+  assert.equal((await compacted.info()).firstOffset, 0);
 });

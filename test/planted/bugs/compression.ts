@@ -34,7 +34,7 @@ export const COMPRESSION_BUGS: readonly PlantedBug[] = [
     source: `if (this.#load(OWNERS + index) > flushed) continue;`,
     replacement: `if (this.#load(OWNERS + index) > flushed + 1) continue;`,
     breaks: 'compressed blocks stay as they are until they are written and flushed',
-    caughtBy: test('ring/compressed-areas', 'a filling keeps its area'),
+    caughtBy: test('ring/compressed-areas', 'a slot generation keeps its area'),
   },
   {
     name: 'compressed areas never released',
@@ -71,10 +71,10 @@ export const COMPRESSION_BUGS: readonly PlantedBug[] = [
   {
     name: 'compressed piece reused after a truncation',
     file: 'src/flush/logged-pieces.ts',
-    source: `bytes += cutAt?.has(at) === true ? Infinity : frameBytes;`,
+    source: `bytes += truncatedAt?.has(at) === true ? Infinity : frameBytes;`,
     replacement: `bytes += frameBytes;`,
     breaks: 'truncated records never return',
-    caughtBy: test('flush/logged-pieces', 'where a truncation has cut it'),
+    caughtBy: test('flush/logged-pieces', 'where a truncation has shortened it'),
   },
   {
     name: 'compressed piece matched by its size alone',

@@ -80,7 +80,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     breaks: 'without a WAL an append is acknowledged when its object is committed',
     caughtBy: test(
       'append/commit-durability',
-      'are acknowledged when their filling is committed and not before, at the offsets that it was given',
+      'are acknowledged when their slot generation is committed and not before, at the offsets that it was given',
     ),
   },
   {
@@ -91,7 +91,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     breaks: 'an append answers the offset that the coordinator has assigned',
     caughtBy: test(
       'append/commit-durability',
-      'are acknowledged when their filling is committed and not before, at the offsets that it was given',
+      'are acknowledged when their slot generation is committed and not before, at the offsets that it was given',
     ),
   },
   {
@@ -110,10 +110,10 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     file: 'src/backup/target/copy-job.ts',
     source: `const expected = { objectKey, storeId, checksum:`,
     replacement: `const expected = { objectKey, storeId, ignored:`,
-    breaks: 'a restored store has what was backed up, or the restore says what is damaged',
+    breaks: 'a restored store has what was backed up, or the restore says what is corrupt',
     caughtBy: test(
       'backup/copy-job',
-      'a sound segment of another time, or a damaged one, under the same key is no copy of it',
+      'a sound segment of another time, or a corrupt one, under the same key is no copy of it',
     ),
   },
   {

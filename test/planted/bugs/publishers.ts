@@ -11,7 +11,7 @@ const PROGRESS = 'a publisher is not held back for ever';
 export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   {
     name: 'first id of a run stored by two processes',
-    file: 'src/coordinator/commands/publisher-marks.ts',
+    file: 'src/coordinator/commands/last-ids.ts',
     source: `?? -1) < firstId;`,
     replacement: `?? -1) <= firstId;`,
     breaks: 'a record that is resent through another process is stored once',
@@ -19,9 +19,9 @@ export const PUBLISHER_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'later object passes the ids of a conflict',
-    file: 'src/store/writer/filling-commit.ts',
-    source: `{ ...claim, ...REFUTED }`,
-    replacement: `claim`,
+    file: 'src/store/writer/slot-generation-commit.ts',
+    source: `{ ...pendingId, ...REFUTED }`,
+    replacement: `pendingId`,
     breaks: HELD_BACK,
     caughtBy: test('publishers/originals', 'later objects do not pass the ids of a conflict'),
   },

@@ -5,7 +5,7 @@ const TENURE = 'src/backup/replica/tenure.ts';
 const RIVALS = 'replica/rivals';
 const DEPLOYS = 'replica/deploys';
 const deploys = 'a deploy loses no acknowledged change';
-const breaks = 'a second writer or an older copy cannot damage the history of a replica';
+const breaks = 'a second writer or an older copy cannot corrupt the history of a replica';
 
 export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
@@ -35,7 +35,7 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   {
     name: 'a WAL that has lost its tail may continue a replica',
     file: 'src/backup/replica/lost-blocks.ts',
-    source: `blocks < mark.blocks || `,
+    source: `blocks < marker.blocks || `,
     replacement: ``,
     breaks,
     caughtBy: test('replica/lost-blocks', 'a zeroed tail is refused'),
@@ -60,17 +60,17 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
     name: 'the number of a failed point is used again',
     file: TENURE,
     source: `this.#isReady ? survey`,
-    replacement: `this.#isClaimed ? survey`,
+    replacement: `this.#hasTerm ? survey`,
     breaks,
     caughtBy: test(RIVALS, 'needs no conditional write'),
   },
   {
-    name: 'the WAL is written before the target is claimed',
+    name: 'the WAL is written before the store has a term',
     file: 'src/store/writer/local-writer.ts',
     source: `this.lane.producer.holdBehind(gate);`,
     replacement: ``,
     breaks: deploys,
-    caughtBy: test(DEPLOYS, 'acknowledges and stores no edit without the claim, with a WAL'),
+    caughtBy: test(DEPLOYS, 'acknowledges and stores no edit without the term, with a WAL'),
   },
   {
     name: 'a newcomer replaces a writer whose first point is on its way',
@@ -90,8 +90,8 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a disk with unsent records is overwritten',
-    file: 'src/backup/sent-mark.ts',
-    source: ` && mark.blocks === blocks`,
+    file: 'src/backup/sent-marker.ts',
+    source: ` && marker.blocks === blocks`,
     replacement: ``,
     breaks: deploys,
     caughtBy: test(DEPLOYS, 'is refused and left as it is'),

@@ -3,12 +3,12 @@ import { type PlantedBug, test } from '../bug.ts';
 
 const BACKUP = 'src/backup/target/backup.ts';
 const LANES = 'src/store/producers';
-const RESTORED = 'a restored store has what was backed up, or the restore says what is damaged';
+const RESTORED = 'a restored store has what was backed up, or the restore says what is corrupt';
 
 export const STORE_BUGS: readonly PlantedBug[] = [
   {
     name: 'handle of a producer attached twice',
-    file: `${LANES}/guest.ts`,
+    file: `${LANES}/producer-thread.ts`,
     source: `if (Atomics.exchange(new Int32Array(lane.claim), 0, 1) === 0) return;`,
     replacement: `if (Atomics.exchange(new Int32Array(lane.claim), 0, 1) >= 0) return;`,
     breaks: 'a lane has one writer',
@@ -18,14 +18,14 @@ export const STORE_BUGS: readonly PlantedBug[] = [
     ),
   },
   {
-    name: 'files of a new lane made without a mark',
+    name: 'files of a new lane made without a marker',
     file: `${LANES}/lane-files.ts`,
-    source: `    await writeCleanMark(place, { start, flushed });
+    source: `    await writeShutdownMarker(place, { start, flushed });
     await createEmptyLane`,
     replacement: `    await createEmptyLane`,
     breaks: 'opening works without help, whenever a process is killed',
     caughtBy: test(
-      'store/producers/lane-birth',
+      'store/producers/lane-creation',
       'a crash between the files of a lane leaves a store that opens, also when the lane is an old one',
     ),
   },
@@ -102,8 +102,8 @@ export const STORE_BUGS: readonly PlantedBug[] = [
   {
     name: 'append overtakes a truncation',
     file: 'src/stream/removal.ts',
-    source: `context.order.hold(stream, affects)`,
-    replacement: `context.order.hold({}, affects)`,
+    source: `context.order.block(stream, affects)`,
+    replacement: `context.order.block({}, affects)`,
     breaks: 'calls on a stream take effect in call order',
     caughtBy: test('stream/call-order', 'appends of every kind follow a truncation'),
   },

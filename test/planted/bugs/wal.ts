@@ -82,24 +82,24 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     file: 'src/wal/scan.ts',
     source: `seed) !== header.checksum) return undefined;`,
     replacement: `seed) === 0n) return undefined;`,
-    breaks: 'damage is never returned as data, and a torn write never taken for a whole one',
+    breaks: 'corruption is never returned as data, and a torn write never taken for a whole one',
     caughtBy: test('wal/recovery', 'does not pass when any of its bytes has changed'),
   },
   {
-    name: 'damage in the middle taken for a torn end',
+    name: 'corruption in the middle taken for a torn end',
     file: 'src/wal/recovery-table.ts',
-    source: `{ label: 'B3', when: (b) => b.durableBehind, then: 'damaged' }`,
+    source: `{ label: 'B3', when: (b) => b.durableBehind, then: 'corrupt' }`,
     replacement: `{ label: 'B3', when: (b) => b.durableBehind, then: 'log-ends' }`,
-    breaks: 'damage of what was acknowledged is reported, not cut off',
-    caughtBy: test('wal/recovery', 'B3: is damaged when a later write of the filling found it durable'),
+    breaks: 'corruption of what was acknowledged is reported, not cut off',
+    caughtBy: test('wal/recovery', 'B3: is corrupt when a later write of the slot generation found it durable'),
   },
   {
     name: 'stale blocks of a recycled slot accepted',
     file: 'src/wal/log-walk.ts',
-    source: `const filling = blocks.filter((block) => block.slotSequence === youngest);`,
-    replacement: `const filling = [...blocks];`,
-    breaks: 'what an earlier filling left in a file never comes back',
-    caughtBy: test('wal/log-walk', 'blocks that an older filling left in a slot neither come back'),
+    source: `const slotGeneration = blocks.filter((block) => block.slotSequence === youngest);`,
+    replacement: `const slotGeneration = [...blocks];`,
+    breaks: 'what an earlier slot generation left in a file never comes back',
+    caughtBy: test('wal/log-walk', 'blocks that an older slot generation left in a slot neither come back'),
   },
   {
     name: 'blocks behind a torn write revived',
@@ -126,25 +126,25 @@ export const WAL_BUGS: readonly PlantedBug[] = [
     caughtBy: test('store/recovery/failed-sync', 'one block'),
   },
   {
-    name: 'clean mark believed without its checksum',
-    file: 'src/wal/clean-mark.ts',
-    source: `    mark.sound &&
+    name: 'shutdown marker believed without its checksum',
+    file: 'src/wal/shutdown-marker.ts',
+    source: `    marker.sound &&
 `,
     replacement: '',
-    breaks: 'a damaged file is not believed',
-    caughtBy: test('wal/clean-mark', 'a mark with any bit flipped, or cut at any length, is not believed'),
+    breaks: 'a corrupt file is not believed',
+    caughtBy: test('wal/shutdown-marker', 'a marker with any bit flipped, or cut at any length, is not believed'),
   },
   {
-    name: 'clean mark removed without a directory sync',
-    file: 'src/wal/clean-mark.ts',
+    name: 'shutdown marker removed without a directory sync',
+    file: 'src/wal/shutdown-marker.ts',
     source: `  await changeFile(fileSystem, { type: 'remove', path });
-  // Until the removal is durable, a power loss could bring the mark back in front of a log with records.
+  // Until the removal is durable, a power loss could bring the marker back in front of a log with records.
   await changeFile(fileSystem, { type: 'syncDirectory', path: directory });`,
     replacement: '',
     breaks: ACKNOWLEDGED,
     caughtBy: test(
-      'wal/clean-mark',
-      'a mark that was taken stays away after a power loss, and one that was written stays',
+      'wal/shutdown-marker',
+      'a marker that was taken stays away after a power loss, and one that was written stays',
     ),
   },
 ];

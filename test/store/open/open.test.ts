@@ -18,13 +18,13 @@ import {
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type ErrorCode, open, type OpenOptions } from '../../../src/index.ts';
-import { openFailure } from '../../../src/store/directory/birth.ts';
+import { openFailure } from '../../../src/store/directory/creation.ts';
 import { xxh64 } from '../../../src/codec/checksum.ts';
 import { coded, collect, listing, numbered, SMALL_WAL, StoreFolder, texts } from '../../support/test-store.ts';
 
 /** Names and sizes. Opening may look into files, and the manifest notes that it was opened. */
 function contents(root: string): string[] {
-  // An opening that ends in an error closes the manifest: its log grows by a block, and there is a mark of that.
+  // An opening that ends in an error closes the manifest: its log grows by a block, and there is a marker of that.
   const kept = listing(root).filter((line) => !line.startsWith('manifest/LAST-CLOSE'));
   const lines = kept.map((line) => line.slice(0, line.lastIndexOf(' ')));
   return lines.map((line) => line.replace(/(\.log) \d+$/, '$1'));
@@ -109,7 +109,7 @@ test('other files beside a store do not keep it from opening, and stay', async (
   assert.equal(readFileSync(folder.path('wal', 'notes.txt'), 'utf8'), 'mine');
 });
 
-test('a birth that was cut short at any step is begun anew', async (t) => {
+test('a creation that was cut short at any step is begun anew', async (t) => {
   const folder = new StoreFolder(t);
   await (await folder.open()).close();
   const complete = join(folder.parent, 'complete');
@@ -357,7 +357,7 @@ test('files of another store are known for what they are', async (t) => {
   assert.equal((await collect((await (await folder.open()).stream('a')).read())).length, 100);
 });
 
-test('a missing or damaged segment is an error of the read that meets it, and of verify, not of opening', async (t) => {
+test('a missing or corrupt segment is an error of the read that meets it, and of verify, not of opening', async (t) => {
   const folder = new StoreFolder(t);
   await storeWithRecords(folder);
   const names = readdirSync(folder.path('objects'), { recursive: true, encoding: 'utf8' });

@@ -41,7 +41,7 @@ interface RecentBatch extends Queued {
 }
 
 export class IdempotentProducers {
-  readonly #histories = lru<string, History>(HISTORIES_MAX);
+  readonly #histories = lru<string, RecentBatches>(HISTORIES_MAX);
   readonly #shared: boolean;
 
   constructor(shared: boolean) {
@@ -72,16 +72,16 @@ export class IdempotentProducers {
     return Map.groupBy(states, ({ streamId }) => streamId);
   }
 
-  #historyOf(partition: string, { id }: ProducerStamp): History {
+  #historyOf(partition: string, { id }: ProducerStamp): RecentBatches {
     const key = `${partition} ${id}`;
-    const history = this.#histories.get(key) ?? new History();
+    const history = this.#histories.get(key) ?? new RecentBatches();
     this.#histories.set(key, history);
     return history;
   }
 }
 
 /** Of one producer on one partition. */
-class History {
+class RecentBatches {
   #recent: RecentBatch[] = [];
   /** The id that an unknown producer began with, until a batch is stored. Later ones must not pass it. */
   openingId: number | undefined;
@@ -126,7 +126,7 @@ class History {
   }
 
   #publish(publisher: Publisher, retry: Retry, { stamp, records, logAppendTime }: StampedBatch): Promise<Appended> {
-    return publisher.appendPacked(retry.firstId, records).then(
+    return publisher.appendStagedFrom(retry.firstId, records).then(
       async ({ duplicates, firstOffset, splits }) => {
         this.openingId = undefined;
         if (duplicates < records.length) {
@@ -157,7 +157,7 @@ class History {
 async function confirm(publisher: Publisher, retry: Retry, isLatest: boolean): Promise<Appended> {
   const { firstId, records } = retry;
   const isWhole = publisher.isAtomic(records);
-  const { lastOffset = NaN } = await publisher.appendPacked(firstId, records).catch(rethrow);
+  const { lastOffset = NaN } = await publisher.appendStagedFrom(firstId, records).catch(rethrow);
   const first = lastOffset - records.length + 1;
   const baseOffset = await checkOriginal(retry, isLatest && isWhole && first >= 0 ? first : undefined);
   if (isLatest || baseOffset !== undefined) return { ...STORED_BEFORE, baseOffset };

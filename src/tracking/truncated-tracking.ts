@@ -1,0 +1,93 @@
+/**
+ * What a truncation leaves of a stream's tracking. The runs behind the truncation take with them what they hold of it,
+ * and that may be the newest snapshot. So the segment that commits a truncation has a snapshot of its own: a tracker
+ * sees to that for its stream, and here it is made for slot generations that were found as the store was opened.
+ */
+import type { Announcer } from '../base/channels.ts';
+import { inSlices, visit } from '../base/slices.ts';
+import type { RunCoordinator, StatusCoordinator } from '../coordinator/coordinator.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
+import type { FlushJob, TrackingSnapshot } from '../flush/flush-job.ts';
+import { FRAME_KIND } from '../record/frame-format.ts';
+import { encodeTracking } from '../record/tracking-format.ts';
+import { trackingIn } from '../record/tracking-frames.ts';
+import type { SegmentAccess } from '../read/segment-access.ts';
+import { type LoadedTracking, loadTracking } from './tracking-loader.ts';
+import type { RecoveredFrame } from '../wal/recovered-frames.ts';
+import type { RecoveredLane } from '../wal/recovery.ts';
+
+/** Of slot generations that hold a truncation, by their sequence. */
+export type TruncationSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
+
+/** Streams whose tracking is read at once: objects may be far away. */
+const STREAMS_AT_ONCE = 16;
+
+export interface TruncationSources {
+  readonly coordinator: RunCoordinator & StatusCoordinator;
+  readonly segments: SegmentAccess;
+  readonly announcer: Announcer;
+}
+
+/** Snapshots of the truncated streams, each as of the end of the slot generation that it is for. */
+export async function snapshotsOfTruncations(
+  sources: TruncationSources,
+  ring: SharedArrayBuffer,
+  { frames }: RecoveredLane,
+): Promise<TruncationSnapshots> {
+  const truncated = new Map<number, RecoveredFrame[]>();
+  await inSlices(
+    visit(frames, 0.25, ({ header }) => header.kind === FRAME_KIND.truncation && truncated.set(header.streamId, [])),
+  );
+  if (truncated.size > 0)
+    await inSlices(visit(frames, 0.25, (frame) => truncated.get(frame.header.streamId)?.push(frame)));
+  const bySlotGeneration = new Map<number, Map<number, TrackingSnapshot>>();
+  const streams = [...truncated];
+  for (let from = 0; from < streams.length; from += STREAMS_AT_ONCE) {
+    const group = streams.slice(from, from + STREAMS_AT_ONCE);
+    const loaded = await Promise.all(group.map(([streamId]) => load(sources, streamId)));
+    for (const [index, [streamId, held]] of group.entries()) {
+      const tracking = loaded[index];
+      if (tracking === undefined) continue;
+      for (const [slotSequence, snapshot] of replay(tracking, new DataView(ring), held)) {
+        bySlotGeneration.getOrInsertComputed(slotSequence, () => new Map()).set(streamId, snapshot);
+      }
+    }
+  }
+  return bySlotGeneration;
+}
+
+/**
+ * Corrupt tracking must not keep the other streams from being opened. It is announced: the flush that follows shortens
+ * the run that holds it.
+ */
+async function load(
+  { coordinator, segments, announcer }: TruncationSources,
+  streamId: number,
+): Promise<LoadedTracking | undefined> {
+  try {
+    return await loadTracking(coordinator, segments, streamId, []);
+  } catch (error) {
+    if (!isMillraceError(error) || error.retryable) throw error;
+    announcer.tell('error', () => ({ where: 'flush' as const, error }));
+    return undefined;
+  }
+}
+
+/** The state at the end of each slot generation in which the stream is truncated. */
+function replay(
+  { state }: LoadedTracking,
+  view: DataView,
+  frames: readonly RecoveredFrame[],
+): Map<number, TrackingSnapshot> {
+  const snapshots = new Map<number, TrackingSnapshot>();
+  const truncating = new Set(
+    frames.filter(({ header }) => header.kind === FRAME_KIND.truncation).map((f) => f.slotSequence),
+  );
+  for (const [index, { header, at, slotSequence }] of frames.entries()) {
+    state.apply(trackingIn(view, at, header));
+    if (!truncating.has(slotSequence) || frames[index + 1]?.slotSequence === slotSequence) continue;
+    const entries = encodeTracking(state.snapshot());
+    snapshots.set(slotSequence, { entries, nextOffset: header.firstOffset + header.offsetSpan, epoch: header.epoch });
+  }
+  return snapshots;
+}
