@@ -3,6 +3,7 @@ import { before, test } from 'node:test';
 import { LoopShare } from '../../src/base/loop-share.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import type { FoundRun, FoundRuns } from '../../src/coordinator/coordinator.ts';
+import { Offsets } from '../../src/offsets/offsets.ts';
 import type { StreamDescription } from '../../src/record/stream-config.ts';
 import { Removals } from '../../src/read/removals.ts';
 import type { StreamContext } from '../../src/stream/context.ts';
@@ -24,7 +25,7 @@ const GONE = 'segments/00/0000000000000000';
 async function world(found: (run: FoundRun, refreshes: number) => Omit<FoundRuns, 'epoch'>): Promise<World> {
   const { segments, run } = await storedRun(2);
   let refreshes = 0;
-  const context = {
+  const context: StreamContext = {
     segments,
     coordinator: {
       findRuns: () => Promise.resolve(found(run, refreshes)),
@@ -37,6 +38,7 @@ async function world(found: (run: FoundRun, refreshes: number) => Omit<FoundRuns
       },
     },
     tail: committedTail({} as CommittedTailParts),
+    offsets: new Offsets(() => context),
     removals: new Removals(),
     loopShare: new LoopShare(),
     check: () => undefined,
