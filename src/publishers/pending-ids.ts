@@ -26,11 +26,8 @@ export function offsetIfLast(
   lastPublished: LastPublished | undefined,
   publishingId: number | undefined,
 ): number | undefined {
-  return lastPublished === undefined ||
-    lastPublished.publishingId !== publishingId ||
-    Number.isNaN(lastPublished.offset)
-    ? undefined
-    : lastPublished.offset;
+  if (lastPublished === undefined || lastPublished.publishingId !== publishingId) return undefined;
+  return Number.isNaN(lastPublished.offset) ? undefined : lastPublished.offset;
 }
 
 /** Consecutive single appends that share an acknowledgement. */

@@ -66,12 +66,8 @@ export async function answerRange({ ids, isFresh, durable, splits, originalOf }:
   const parts = [{ index: 0, offset: first }, ...splits].filter(({ index }) => known + index < ids.length);
   const [start, ...rest] = parts.slice(parts.findLastIndex(({ offset }) => isDuplicate(offset)) + 1);
   if (start === undefined) {
-    return {
-      duplicates: ids.length,
-      firstOffset: undefined,
-      splits: [],
-      lastOffset: await originalOf(ids.at(-1) ?? -1),
-    };
+    const lastOffset = await originalOf(ids.at(-1) ?? -1);
+    return { duplicates: ids.length, firstOffset: undefined, splits: [], lastOffset };
   }
   return {
     duplicates: known + start.index,

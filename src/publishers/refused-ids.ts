@@ -157,7 +157,8 @@ export class RefusedIds {
 
   #giveUp(ids: readonly number[]): void {
     const { awaited } = this.state;
-    const [from = Infinity, to = -Infinity] = [ids[0], ids.at(-1)];
+    const from = ids[0] ?? Infinity;
+    const to = ids.at(-1) ?? -Infinity;
     const first = countUpTo(awaited, from - 1);
     awaited.splice(first, countUpTo(awaited, to) - first);
     this.drop([from, to]);
@@ -324,7 +325,8 @@ function countUpTo(ascending: readonly number[], limit: number): number {
 
 /** How many items at the front satisfy `isBefore`, by binary search. */
 export function partitionPoint<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
-  let [low, high] = [0, items.length];
+  let low = 0;
+  let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (isBefore(items[middle] as T)) low = middle + 1;

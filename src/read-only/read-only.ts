@@ -11,13 +11,13 @@ import type { Removals } from '../read/removals.ts';
 import type { Watcher } from '../read/watcher.ts';
 
 /** Milliseconds between looks. */
-const INTERVAL = 100;
+const POLL_INTERVAL = 100;
 /** Milliseconds between looks at how streams are configured. */
 const CONFIG_INTERVAL = 5_000;
 /** For so long readers do not notice that every look fails. */
-const TOLERATED = 5_000;
+const STALE_AFTER = 5_000;
 
-export interface RefreshingParts {
+export interface RefresherParts {
   readonly coordinator: Pick<Coordinator, 'refresh'>;
   readonly followers: Pick<Followers, 'wakeAll'>;
   readonly removals: Removals;
@@ -26,18 +26,18 @@ export interface RefreshingParts {
   readonly watcher?: Watcher | undefined;
 }
 
-export class Refreshing {
-  readonly #parts: RefreshingParts;
+export class Refresher {
+  readonly #parts: RefresherParts;
   #failingSince: number | undefined;
   #isStale = false;
   #error: unknown;
 
-  constructor(parts: RefreshingParts) {
+  constructor(parts: RefresherParts) {
     this.#parts = parts;
   }
 
   start(background: Background, takeOverConfigs: () => Promise<void>): void {
-    background.task('refresh').every(INTERVAL, () => this.#look(background));
+    background.task('refresh').every(POLL_INTERVAL, () => this.#poll(background));
     background.task('settings').every(CONFIG_INTERVAL, takeOverConfigs);
   }
 
@@ -55,7 +55,7 @@ export class Refreshing {
     if (failure !== undefined) throw failure;
   }
 
-  async #look({ clock }: Background): Promise<void> {
+  async #poll({ clock }: Background): Promise<void> {
     const { coordinator, followers, removals, followed } = this.#parts;
     const watcher = followed === undefined ? this.#parts.watcher : undefined;
     try {
@@ -64,8 +64,8 @@ export class Refreshing {
       this.#failingSince = undefined;
       this.#isStale = false;
     } catch (error) {
-      this.#failingSince ??= clock.monotonic() - INTERVAL;
-      this.#isStale = isReplacement(error) || clock.monotonic() - this.#failingSince >= TOLERATED;
+      this.#failingSince ??= clock.monotonic() - POLL_INTERVAL;
+      this.#isStale = isReplacement(error) || clock.monotonic() - this.#failingSince >= STALE_AFTER;
       this.#error = error;
       // Followers look again, and learn why there is nothing more to read.
       if (this.#isStale) followers.wakeAll();

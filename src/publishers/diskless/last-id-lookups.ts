@@ -115,7 +115,8 @@ function covers(ranges: readonly IdRange[], id: number): boolean {
 /** As few lists as possible in which the ids ascend. Several calls may have sent the same id. */
 function ascendingParts(records: readonly Duplicate[]): Duplicate[][] {
   const parts: Duplicate[][] = [];
-  let [index, previous] = [0, -1];
+  let index = 0;
+  let previous = -1;
   for (const record of records.toSorted((left, right) => left.publishingId - right.publishingId)) {
     index = record.publishingId === previous ? index + 1 : 0;
     previous = record.publishingId;

@@ -19,7 +19,9 @@ import type { FollowedLane } from './followed-lane.ts';
 import { tailInMemory } from '../../stream/tail-in-memory.ts';
 
 /** Milliseconds that the search for a missed truncation may take. The store's reads wait for it. */
-const PATIENCE = 5_000;
+const SEARCH_TIME = 5_000;
+/** What checking one flushed stream counts towards a slice of work. */
+const FLUSHED_STREAM_WORK = 0.5;
 
 /** A stream with unflushed frames, which all lie in one lane. */
 interface Held {
@@ -69,7 +71,7 @@ export class FollowedStreams {
 
   /** A slot generation with frames of these streams was dropped. */
   flushed(streamIds: Iterable<number>, state: State): Sliced<void> {
-    return visit(streamIds, 0.5, (streamId) => {
+    return visit(streamIds, FLUSHED_STREAM_WORK, (streamId) => {
       const held = this.#held.get(streamId);
       if (held === undefined || held.slotGeneration > held.lane.blocks.flushed.slotSequence) return;
       const { nextOffset = Infinity, epoch = 0 } = state.streams.get(streamId) ?? {};
@@ -218,7 +220,7 @@ async function findMissedTruncation(
       else high = middle;
     }
   };
-  await finishesWithin(search(), PATIENCE, timers, { keepAlive: true });
+  await finishesWithin(search(), SEARCH_TIME, timers, { keepAlive: true });
   return low;
 }
 

@@ -140,7 +140,8 @@ export class LiveSlot {
    */
   *advance(file: FileHandle, flushedSlotGeneration: number, keeps = false): Sliced<boolean> {
     const stalls = this.#stalls;
-    [this.#stalls, this.#hasMetInvalid] = [0, false];
+    this.#stalls = 0;
+    this.#hasMetInvalid = false;
     const slotGeneration = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence ?? -1;
     if (!(slotGeneration > flushedSlotGeneration)) return false;
     if (slotGeneration !== this.slotGeneration) {

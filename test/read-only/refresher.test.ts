@@ -4,18 +4,18 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Background } from '../../src/base/background.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
-import { Refreshing } from '../../src/read-only/read-only.ts';
+import { Refresher } from '../../src/read-only/read-only.ts';
 import { Removals } from '../../src/read/removals.ts';
 
 function started(refresh: () => Promise<void>, wakeAll: () => void, takeOverConfigs = () => Promise.resolve()) {
   const time = new SimulatedTime();
-  const refreshing = new Refreshing({ coordinator: { refresh }, followers: { wakeAll }, removals: new Removals() });
-  refreshing.start(new Background(time, time), takeOverConfigs);
+  const refresher = new Refresher({ coordinator: { refresh }, followers: { wakeAll }, removals: new Removals() });
+  refresher.start(new Background(time, time), takeOverConfigs);
   const tick = async () => {
     time.advance(100);
     await nextTurn();
   };
-  return { refreshing, tick };
+  return { refresher, tick };
 }
 
 test('how streams are configured is looked up now and then', async () => {
@@ -40,16 +40,16 @@ test('readers are told of the last of many failures in a row, woken for it, and 
   const wakeAll = (): void => {
     wakes += 1;
   };
-  const { refreshing, tick } = started(refresh, wakeAll);
+  const { refresher, tick } = started(refresh, wakeAll);
   for (let round = 0; round < 49; round += 1) await tick();
-  refreshing.check();
+  refresher.check();
   assert.equal(wakes, 0);
   await tick();
   assert.equal(wakes, 1);
   assert.throws(() => {
-    refreshing.check();
+    refresher.check();
   }, failure);
   failure = undefined;
   await tick();
-  refreshing.check();
+  refresher.check();
 });
