@@ -1,6 +1,7 @@
 /**
- * A publisher's retries that arrive before the retry of a lower id. They wait here and go on in id order: were they
- * refused again, records that each back off by themselves would advance by about one id per round of retries.
+ * Holds a publisher's retries that arrive before the retry of a lower id, and resumes them in the order of their ids.
+ * If they were refused again instead, a sender that backs off for each record separately would store only about one
+ * record in each round of retries.
  */
 import { systemTimers, type Timers } from '../base/timers.ts';
 import { MIB } from '../limits/limits.ts';
@@ -9,9 +10,9 @@ import { partitionPoint } from './refused-ids.ts';
 const BYTES_MAX: number = 64 * MIB;
 /** Milliseconds between checks for a closed store or the end of the retry window. */
 const POLL_INTERVAL = 100;
-/** After so many checks without progress or a new retry, the calls are refused again. */
+/** After this many checks in which no retry arrives or resumes, the waiting retries are *overdue*, and are refused. */
 const POLLS_MAX = 60;
-/** Milliseconds for which fewer calls may wait after that. */
+/** Milliseconds for which the number of waiting retries is limited, after some were overdue. */
 const LIMIT_DURATION = 60_000;
 
 export interface EarlyRetry {
@@ -23,7 +24,7 @@ export interface EarlyRetry {
 }
 
 export class EarlyRetries {
-  /** By descending id. */
+  /** The waiting retries, by descending id. */
   readonly #retries: EarlyRetry[] = [];
   #bytes = 0;
   #polls = 0;
@@ -48,13 +49,14 @@ export class EarlyRetries {
     if (!this.#isPolling) void this.#poll();
   }
 
-  /** Resumes those that need not wait any more. */
+  /** Resumes the retries that no lower id holds back any more, lowest first. Overdue retries are all resumed. */
   resume(): void {
     if (this.#isResuming) return;
     this.#isResuming = true;
     const isOverdue = this.#polls >= POLLS_MAX;
     if (isOverdue) {
-      // The waiting calls may take all of the sender's concurrency, so that it cannot send the missing id.
+      // The waiting calls may use up all of the sender's concurrency, so that it cannot send the missing id. Only half
+      // as many may wait from now on.
       this.#limit = this.#retries.length >>> 1;
       this.#timers.after(LIMIT_DURATION, () => (this.#limit = Infinity));
     }

@@ -1,17 +1,20 @@
 /**
- * The publishers of a stream that this thread holds. The store is asked for each once: from then on all their records
- * come from here.
+ * The last ids of a stream's publishers, in a producer's thread that holds the stream. It asks the store's thread for
+ * each last id only once, because no other thread can append while this one holds the stream.
  */
 import { type LastPublished, TrackingState } from '../record/tracking-state.ts';
 import { addGap } from './refused-ids.ts';
 import type { IdRange, PublisherReferences } from '../tracking/stream-references.ts';
 
 export class HeldPublishers implements PublisherReferences {
-  /** Ids that each publisher left out: the store's thread may have refused some of them. */
+  /**
+   * The ranges of ids that each publisher has skipped here. The store's thread gets them with the stream, because it
+   * may have refused some of these ids, whose retries must not pass for duplicates.
+   */
   readonly gaps: Map<string, IdRange[]> = new Map();
   readonly #ask: (reference: string) => Promise<LastPublished | undefined>;
   readonly #state = new TrackingState();
-  /** By reference. One promise for all who wait, so that they go on in the order in which they came. */
+  /** The loading of each reference's last id. All callers await the same promise, so they resume in call order. */
   readonly #known = new Map<string, Promise<void>>();
 
   constructor(ask: (reference: string) => Promise<LastPublished | undefined>) {
@@ -41,17 +44,20 @@ export class HeldPublishers implements PublisherReferences {
   }
 
   forget(): void {
-    // This thread alone publishes: what it knows is right.
+    // Only this thread publishes to the stream, so its last ids cannot be out of date.
   }
 
-  /** Nobody holds the publisher. After a failure of the lane its last id may not be durable, and must not be told. */
+  /**
+   * Called when the reference's `Publisher` object was garbage collected. If the lane has failed, the last id known
+   * here may not be durable, so the next `Publisher` must ask the store's thread again.
+   */
   released(reference: string, hasFailed: boolean): void {
     if (hasFailed || this.publisher(reference) === undefined) this.#known.delete(reference);
   }
 
   async #load(reference: string): Promise<void> {
     const lastPublished = await this.#ask(reference);
-    // Records that waited for room while the store was asked are newer than its answer.
+    // A queued record may have entered the ring while the store's thread was asked. Its id is newer than the answer.
     if (lastPublished !== undefined && this.publisher(reference) === undefined) {
       this.#remember(reference, lastPublished.publishingId, lastPublished.offset);
     }

@@ -11,7 +11,10 @@ export type JsonPublishedInput<T> = JsonInput<T> & {
   readonly publishingId: number;
 };
 
-/** The JSON view of a publisher, by `stream.json().publisher(reference)`. Both share their publishing ids. */
+/**
+ * The JSON view of a publisher, returned by `stream.json().publisher(reference)`. The view and the plain publisher
+ * share their publishing ids.
+ */
 export class JsonPublisher<T> {
   /** The name that its ids are stored under. */
   readonly reference: string;
@@ -30,14 +33,14 @@ export class JsonPublisher<T> {
     try {
       text = storedValue(value, options);
     } catch (error) {
-      // Otherwise the id would pass for a duplicate once a higher one is stored.
+      // The id is noted as refused. Otherwise a retry would pass for a duplicate once a higher id is stored.
       this.#publisher.refused([publishingId], error);
       throw error;
     }
     return this.#publisher.append(publishingId, text, options);
   }
 
-  /** As `Publisher.appendMany`, of values and tombstones. */
+  /** As `Publisher.appendMany`, for JSON values and tombstones. */
   appendMany(records: RecordList<JsonPublishedInput<T>>): Promise<Published[]> {
     return this.#publisher.appendEach(records, jsonInput, undefined, arguments[1]);
   }

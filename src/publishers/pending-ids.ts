@@ -21,7 +21,10 @@ export interface PendingIdsOwner {
   now(): number;
 }
 
-/** The offset of the id, if it is the last id. Without a WAL, a last id that this process has set has none. */
+/**
+ * Returns the offset of the id's record if it is the publisher's last id. Without a WAL, the offset of a record that
+ * this process has just appended is not known yet (`NaN`), and the result is `undefined`.
+ */
 export function offsetIfLast(
   lastPublished: LastPublished | undefined,
   publishingId: number | undefined,
@@ -30,12 +33,15 @@ export function offsetIfLast(
   return Number.isNaN(lastPublished.offset) ? undefined : lastPublished.offset;
 }
 
-/** Consecutive single appends that share an acknowledgement. */
+/** The pending ids of consecutive single appends that share one acknowledgement, and so succeed or fail together. */
 class SharedPendingId implements PendingId, AckWatcher {
   publishingId: number;
   readonly serial: number;
   isDurable: boolean = false;
-  /** Of its `SharedAck`, which it must not keep alive: that refers to other streams. */
+  /**
+   * Resolves with what to add to the lane's offsets to get the stored ones. Only this promise of the `SharedAck` is
+   * kept, because the whole object would keep other streams from being garbage collected.
+   */
   readonly shift: Promise<number>;
   readonly #firstOffset: number;
   readonly #splits: readonly GroupSplit[];
@@ -83,31 +89,34 @@ class SharedPendingId implements PendingId, AckWatcher {
 }
 
 /**
- * In all methods, `last` is the publisher's last id before the call, or -1. It is its own tag, because among many
- * publishers each further object that an append touches is a cache miss.
+ * In all methods, `last` is the publisher's last id before the call, or -1. This object also serves as the tag that the
+ * lane writes into frames. With many publishers, a separate tag object would cost each append a cache miss.
  */
 export class PendingIds implements Publishing, PublisherTag {
   readonly reference: Uint8Array;
   publishingId: number = 0;
   sharesFrame: boolean = false;
-  /** A commit failed, and the ids appended after it are still in flight. */
+  /** Set when an append has failed while later ones are still in flight. New calls wait for their outcome. */
   isInDoubt: boolean = false;
-  /** The lane failed with records in flight: the last id known here may not be stored. */
+  /** The lane's error, if it failed with records in flight. The last id known here may then not be stored. */
   failure: MillraceError | undefined;
   readonly #publisher: PendingIdsOwner;
   readonly #stream: RefusalOwner;
-  /** As of the latest pending id: records are still placed, and may fail, once the stream refuses to hand these out. */
+  /**
+   * The references that the latest append used. They are kept because queued records may still be placed, or fail,
+   * after a closing stream has stopped handing out its references.
+   */
   #references: PublisherReferences | undefined;
   #lane: Lane | undefined;
   #latest: PendingId | undefined;
   /** The latest pending id, while more records may join it. */
   #open: SharedPendingId | undefined;
   #serial: number = 0;
-  /** Pending ids up to this serial came before a truncation. */
+  /** Pending ids up to this serial were appended before a truncation, and no longer count as the last id. */
   #forgottenUpTo: number = 0;
 
   constructor(publisher: PendingIdsOwner, stream: RefusalOwner) {
-    // A slice of Node's buffer pool would keep all of the pool.
+    // The name is copied, because a slice of Node's buffer pool would keep the whole pool in memory.
     this.reference = new Uint8Array(Buffer.from(flat(publisher.reference)));
     this.#publisher = publisher;
     this.#stream = stream;
@@ -125,13 +134,16 @@ export class PendingIds implements Publishing, PublisherTag {
     this.#references?.published(this.#publisher.reference, publishingId, offset, records);
   }
 
-  /** The highest pending id. It takes no more records once it was handed out. */
+  /** Returns the highest pending id. Later appends no longer join it, so it does not change under the caller. */
   latest(): PendingId | undefined {
     this.#close();
     return this.#latest;
   }
 
-  /** Whether single appends are in flight: no other thread can have had the stream since, so `lastId` is the last. */
+  /**
+   * Whether single appends are in flight. If so, no other thread can have taken the stream since they began, and
+   * `lastId` is the publisher's true last id.
+   */
   get isInFlight(): boolean {
     return this.#open?.isDurable === false;
   }
@@ -148,7 +160,7 @@ export class PendingIds implements Publishing, PublisherTag {
     return this.#stream.refusals?.get(this.#publisher.reference);
   }
 
-  /** Appends one record, without the lists of a call. Throws before any id is pending. */
+  /** Appends one record, without allocating the arrays of a `Call`. If it throws, the id has not become pending. */
   appendOne(
     lane: Lane,
     references: PublisherReferences,
@@ -172,7 +184,10 @@ export class PendingIds implements Publishing, PublisherTag {
     return ack.add(offset);
   }
 
-  /** Resolves with the first offset. Throws before any id is pending: a refused record can be sent again. */
+  /**
+   * Appends a call's fresh records, and resolves with the offset of the first. If it throws, no id has become pending,
+   * so the sender can send the records again.
+   */
   appendCall(
     lane: Lane,
     references: PublisherReferences,
@@ -233,7 +248,7 @@ export class PendingIds implements Publishing, PublisherTag {
     return room.isAtomic && feeds.keepsWhole(this.#stream, room.bytes);
   }
 
-  /** Returns what forgets the ids that are pending so far. */
+  /** Returns a function that forgets the ids appended so far, for a truncation that may remove their records. */
   toForget(): () => void {
     this.#close();
     const serial = this.#serial;
@@ -281,7 +296,10 @@ export class PendingIds implements Publishing, PublisherTag {
     if (signal.aborted) this.#withdrawAbandoned();
   }
 
-  /** Newest first, so that no id overtakes a withdrawn one. */
+  /**
+   * Withdraws the calls whose callers have given up, from the newest back to the first that must stay. In any other
+   * order, a higher id could be stored while a lower one is withdrawn.
+   */
   #withdrawAbandoned(): void {
     let goesOn = true;
     while (goesOn) goesOn = !this.isInDoubt && this.#latest?.withdraw?.() === true;

@@ -5,7 +5,7 @@ import type { Outcome } from './publisher-call.ts';
 
 /** What became of a published record. */
 export interface Published {
-  /** Offset of the record; of a duplicate only when it is the publisher's latest record, otherwise `undefined`. */
+  /** The record's offset. For a duplicate it is `undefined`, unless the original is the publisher's latest record. */
   readonly offset: number | undefined;
   /** The id was published before, and nothing was appended now. */
   readonly duplicate: boolean;
@@ -13,17 +13,20 @@ export interface Published {
 
 /** What became of records with consecutive ids. */
 export interface PublishedRange {
-  /** The number of records up to the last one that was published before. */
+  /** The number of records up to and including the last duplicate. */
   readonly duplicates: number;
-  /** Offset of the first record after them; `undefined` without one. */
+  /** The offset of the first record after the duplicates; `undefined` if there is none. */
   readonly firstOffset: number | undefined;
-  /** Where the offsets jump, counted from that record. */
+  /** Where the offsets jump. The indexes count from the first record after the duplicates. */
   readonly splits: readonly GroupSplit[];
-  /** As `Published.offset`, of the last record. */
+  /** What `Published.offset` would be for the last record. */
   readonly lastOffset: number | undefined;
 }
 
-/** Resolves as `appended` does, unless a duplicate is refused. That error tells what the call has stored. */
+/**
+ * Resolves as `appended` does, unless `confirmed` rejects. If it rejects because a supposed duplicate is not stored,
+ * the error also tells the sender that the call's fresh records are stored.
+ */
 export async function onceConfirmed(
   confirmed: Promise<void>,
   appended: Promise<number>,
@@ -42,7 +45,7 @@ export async function onceConfirmed(
       .filter(({ firstOffset, records }) => records > 0 && !isDuplicate(firstOffset));
     const message = `${error.message}. The call's new ids, from ${freshIds[0]} on, are stored`;
     const details = { ...error.details, storedRecords: storedRanges.reduce((sum, { records }) => sum + records, 0) };
-    // Details are flat, so the offsets for the server's account go beside them.
+    // The HTTP server reports the stored offsets. `details` cannot hold a list, so they get a property of their own.
     throw Object.assign(new MillraceError(error.code, message, { details }), { storedRanges });
   });
   return first;

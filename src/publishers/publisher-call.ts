@@ -1,4 +1,4 @@
-/** One call of a publisher, and its pending ids. */
+/** The types and helpers that describe one call of a publisher: its ids, its records and its outcome. */
 import { flat } from '../base/write-text.ts';
 import type { GroupSplit } from '../append/durability.ts';
 import type { RefusedIds } from './refused-ids.ts';
@@ -9,44 +9,47 @@ import { isBareValue, isBytes, type RecordInput, type RecordValue } from '../rec
 import { copyRecord, snapshotBytes } from '../record/record-snapshot.ts';
 import type { Duplicate } from '../tracking/stream-references.ts';
 
-/** The highest id handed to the lane, and where its record goes. */
+/** The highest id that an append has handed to the lane, with a promise of its record's offset. */
 export interface PendingId {
   readonly publishingId: number;
   readonly offset: Promise<number>;
-  /** Counts the publisher's pending ids. */
+  /** Numbers a publisher's `PendingId` objects in the order of their creation. */
   readonly serial: number;
   isDurable: boolean;
-  /** Takes its records out of the lane's queue if their caller has given up. Absent once they must stay. */
+  /**
+   * Takes the call's records out of the lane's queue if its caller has given up, and returns whether it did. It is
+   * absent once the records can no longer be withdrawn.
+   */
   withdraw?: (() => boolean) | undefined;
 }
 
-/** Staged records have rising ids. */
+/** The records of a call. If they are staged, their ids rise, so any duplicates come first. */
 export type CallRecords = readonly RecordInput[] | StagedRecords;
 
 /** A call whose fresh records were handed to the lane. */
 export interface Outcome {
   readonly ids: readonly number[];
-  /** By record. Empty for staged records that are all fresh. */
+  /** Whether each record is fresh. The list is left empty if the records are staged and all fresh. */
   readonly isFresh: readonly boolean[];
   /** Resolves with the offset of the first fresh record. */
   readonly durable: Promise<number>;
   readonly splits: readonly GroupSplit[];
-  /** The offset of a duplicate, where it is known. */
+  /** Resolves with the offset of a duplicate's original, if that is known. */
   readonly originalOf: (publishingId: number) => Promise<number | undefined>;
 }
 
-/** One call, read once. */
+/** One call, whose ids and records have been read from the user's arguments, which are not read again. */
 export interface Call<Answer> {
   readonly ids: readonly number[];
   readonly records: CallRecords;
   readonly answer: (outcome: Outcome) => Promise<Answer>;
-  /** Whether a full queue refuses it. */
+  /** Whether the call is refused if the lane's queue is full. */
   readonly bounded: boolean;
   /** Fires when the caller has given up. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Of the store's `CallOrder`, what publishers need. */
+/** The part of the store's `CallOrder` that publishers need. It queues calls while their stream is blocked. */
 export interface StreamOrder {
   readonly bytes: number;
   isBlocked(stream: object): boolean;
@@ -90,7 +93,7 @@ function contentOf(snapshot: RecordInput): readonly [key: RecordValue, value: Re
   return isBareValue(snapshot) ? [null, snapshot] : [keyIn(snapshot.key as KeyField), snapshot.value];
 }
 
-/** A duplicate is not checked, so it may hold anything. */
+/** Copies a key or a value. The lane never validates a duplicate, so `content` may be of any type. */
 function copied(content: unknown): Buffer<ArrayBuffer> | null {
   if (typeof content === 'string') return Buffer.from(flat(content));
   return isBytes(content) ? Buffer.from(content.length > 0 ? content : []) : null;

@@ -1,10 +1,14 @@
 /**
- * The publishers of one stream handle, one object for each reference. A call that is under way holds its publisher, so
- * there is never a second object while the first can still append.
+ * Keeps one `Publisher` object for each reference of a stream handle. Older objects are held weakly, so that unused
+ * ones can be garbage collected. A call that is under way keeps its publisher alive, so a second object is never made
+ * while the first can still append.
  */
 import { Publisher, type PublisherHost } from './publisher.ts';
 
-/** These stay although nobody holds them: a stream with fewer publishers never depends on the garbage collector. */
+/**
+ * This many of the newest publishers are kept even if the application has dropped them. So a stream with fewer
+ * publishers never depends on the garbage collector.
+ */
 export const RECENT_PUBLISHERS = 1_024;
 
 export interface PublisherHandlesHost extends PublisherHost {
@@ -14,7 +18,7 @@ export interface PublisherHandlesHost extends PublisherHost {
 
 export class PublisherHandles {
   readonly #host: PublisherHandlesHost;
-  /** Oldest first. */
+  /** The newest publishers, in the order of their creation. */
   readonly #recent = new Map<string, Publisher>();
   #older: Map<string, WeakRef<Publisher>> | undefined;
   #collected: FinalizationRegistry<string> | undefined;
@@ -27,7 +31,10 @@ export class PublisherHandles {
     return this.#recent.get(reference) ?? this.#findOlder(reference) ?? this.#make(reference);
   }
 
-  /** The stream is to be truncated: returns what forgets the ids that are pending by now, for they may be truncated. */
+  /**
+   * Called before a truncation. Returns a function that makes every publisher forget the ids that it has handed to the
+   * lane so far, because the truncation may remove their records.
+   */
   pendingIdsToForget(): () => void {
     const older = [...(this.#older?.values() ?? [])].map((weak) => weak.deref());
     const forget = [...this.#recent.values(), ...older].map((publisher) => publisher?.pendingIdsToForget());
@@ -36,7 +43,7 @@ export class PublisherHandles {
     };
   }
 
-  /** Releases the publisher if it was collected. */
+  /** Looks for a weakly held publisher. If it was garbage collected, this removes its entry and calls `released`. */
   #findOlder(reference: string): Publisher | undefined {
     const publisher = this.#older?.get(reference)?.deref();
     if (publisher === undefined && this.#older?.delete(reference) === true) this.#host.released(reference);

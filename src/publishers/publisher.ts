@@ -1,4 +1,37 @@
-/** A publisher: appends each record once, however often it is sent. */
+/**
+ * A publisher appends each record once, however often the application, its *sender*, sends it.
+ *
+ * The sender gives its records rising ids, and the store keeps only the publisher's *last id*. A higher id is *fresh*,
+ * and its record is appended. Any other id is a *duplicate* of the record that was first stored under it, the
+ * *original*. An id is *pending* from when its record is handed to the lane until the record is durable.
+ *
+ * Comparing with one id has a danger. If id 7 is *refused*, say by a full ring, and id 8 is stored, a retry of 7 looks
+ * like a duplicate and is lost. So after a retryable error, higher ids are *held back*: they are refused too, until 7
+ * is resent or given up. In a shared store, another process may also have used or passed an id without storing the same
+ * record. That is a *conflict*, and `diskless/resends.ts` describes how it is handled.
+ *
+ * A call takes these steps:
+ *
+ * 1. It waits while an earlier call, such as a truncation, *blocks* the stream, and until the last id is loaded. The
+ *    stream's `PublisherReferences`, or *references*, load and keep the last ids.
+ * 2. `Publisher` separates the fresh records from the duplicates.
+ * 3. `RefusedIds` checks that no fresh id passes a refused one. A retry that arrives before the retry of a lower id
+ *    waits in `EarlyRetries`.
+ * 4. `PendingIds` hands the fresh records to the lane. A record is *placed* once it is in the ring. Until then it waits
+ *    in the lane's queue, from which a caller that gives up can *withdraw* it.
+ * 5. `publisher-answers.ts` builds the result once the records are durable.
+ *
+ * The invariants are:
+ *
+ * - A thread has one `Publisher` for each stream handle and reference (`PublisherHandles`), and its records reach the
+ *   lane in the order of their ids.
+ * - A duplicate is answered only once its original is durable.
+ * - Every refusal is noted before the next call is judged, so that a refused id does not pass for a duplicate.
+ *
+ * *Staged* records are records whose bytes were gathered in one buffer (`StagedRecords`). A *frame* holds consecutive
+ * records of one stream, and its *tag* names their publisher and the id of the last record. Without a WAL, the records
+ * of one call may land in several objects, and a *split* says where their offsets jump.
+ */
 import { type Clock, systemClock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
@@ -50,7 +83,7 @@ const NO_OPTIONS: AppendOptions = {};
 const APPEND_OPTIONS: ReadonlySet<string> = new Set(['key', 'headers', 'timestamp']);
 const LINES_OPTIONS: ReadonlySet<string> = new Set(LINE_FIELDS);
 const LAST_ID_OPTIONS: ReadonlySet<string> = new Set(['durable']);
-/** About what the promises and closures of a waiting call take. */
+/** The approximate memory that the promises and closures of one waiting call take. */
 const CALL_BYTES = 512;
 
 /** A record of `appendMany`, under its publishing id. */
@@ -63,7 +96,9 @@ export interface PublishedInput extends NewRecord<ValueInput> {
 export interface PublishedLines {
   /** The number of records that were appended now. */
   readonly records: number;
-  /** The number of records in front of those, whose ids were published before. */
+  /**
+   * The number of records at the start of the chunk that were not appended, because their ids were published before.
+   */
   readonly duplicates: number;
   /** Offset of the first record that was appended now; `undefined` without one. */
   readonly firstOffset: number | undefined;
@@ -77,25 +112,28 @@ export interface LastIdOptions {
   readonly durable?: boolean;
 }
 
-/** What a publisher works on; asked for at each call, so that a closed store answers with its own error. */
+/**
+ * What a publisher needs from its stream and store. It calls `lane` and `references` anew instead of keeping their
+ * results, so that a closed store can throw its own error.
+ */
 export interface PublisherHost {
   readonly stream: RefusalOwner;
   /** Default: the system's. */
   readonly timers?: Timers;
   /** Default: the system's. */
   readonly clock?: Clock;
-  /** Absent where no call ever blocks the stream. */
+  /** Queues calls while the stream is blocked. It is absent where no call ever blocks the stream. */
   readonly order?: StreamOrder;
-  /** Absent in a read-only store. */
+  /** Lets a trim wait for the appends that were called before it. It is absent in a read-only store. */
   readonly pending?: PendingAppends | undefined;
   lane(): Lane;
   references(): PublisherReferences;
 }
 
 /**
- * A deduplicating producer, by `stream.publisher(reference)`: of a publishing id that is not above its last one nothing
- * is appended, also after a restart. After a retryable refusal, higher ids are refused too until the refused ones are
- * sent again, in order, or 5 s have passed.
+ * A writer that deduplicates its records, returned by `stream.publisher(reference)`. It appends nothing for a
+ * publishing id that is not above its last id, even after a restart. After a retryable refusal, higher ids are refused
+ * too until the refused ones are sent again, in order, or 5 s have passed.
  */
 export class Publisher {
   /** The name that its ids are stored under. */
@@ -104,7 +142,7 @@ export class Publisher {
   readonly #pendingIds: PendingIds;
   /** The promise of `references.ready` that is known to have resolved. */
   #loaded: Promise<void> | undefined;
-  /** Calls that wait until the last id is known, in order. Each is told of a failure to load it. */
+  /** The calls that wait for the last id to be loaded, in order. If loading fails, each receives the failure. */
   readonly #waiting: ((failure?: { readonly error: unknown }) => void)[] = [];
   #waitingBytes = 0;
   #early: EarlyRetries | undefined;
@@ -125,8 +163,9 @@ export class Publisher {
   }
 
   /**
-   * @internal As `append`. When the signal fires, a record that waits for room is withdrawn, as soon as no later call
-   * of the publisher rests on it. Its id then counts as refused, and the call rejects with `ERR_MILLRACE_ABORTED`.
+   * @internal As `append`. When the signal fires, a record that still waits for room in the ring is withdrawn, as soon
+   * as no later call of the publisher depends on it. Its id then counts as refused, and the call rejects with
+   * `ERR_MILLRACE_ABORTED`.
    */
   appendUntil(
     signal: AbortSignal | undefined,
@@ -151,7 +190,7 @@ export class Publisher {
     }
   }
 
-  /** The usual case: a new id that waits for nothing. Returns `undefined`, with nothing appended, in any other. */
+  /** The fast path, for a fresh id that need not wait. In any other case it appends nothing and returns `undefined`. */
   #appendNext(
     id: number,
     value: RecordValue,
@@ -160,7 +199,7 @@ export class Publisher {
   ): Promise<Published> | undefined {
     const host = this.#host;
     if (host.order?.isBlocked(host.stream) === true) return undefined;
-    // They cannot be out of date: `lane` refuses a stream that another thread has.
+    // Reusing the references of the previous append is safe: if another thread has the stream now, `lane()` throws.
     const references = this.#pendingIds.references ?? host.references();
     if (!this.#isReady(references)) return undefined;
     const lane = host.lane();
@@ -177,12 +216,18 @@ export class Publisher {
     return published as Published;
   }
 
-  /** Appends many; ids that do not grow, also within the call, are duplicates. One answer a record, in order. */
+  /**
+   * Appends many records, and resolves with one answer for each, in order. An id that is not above all earlier ids,
+   * including those of the same call, is a duplicate.
+   */
   appendMany(records: RecordList<PublishedInput>): Promise<Published[]> {
     return this.appendEach<PublishedInput>(records, snapshotRecord, undefined, arguments[1]);
   }
 
-  /** @internal As `appendUntil`, for many records in any form that `snapshot` reads. `surplus` followed them. */
+  /**
+   * @internal As `appendUntil`, for many records in any form that `snapshot` can read. `surplus` is the argument that
+   * the user passed after the records. It is refused, because `appendMany` takes no options.
+   */
   async appendEach<T extends { readonly publishingId: number }>(
     records: RecordList<T>,
     snapshot: (record: T, isPublished: boolean) => RecordInput,
@@ -197,7 +242,8 @@ export class Publisher {
         ids.push(publishingId);
         return snapshot(record, true);
       });
-      // Only now, so that the ids count as refused and never pass for duplicates.
+      // This check comes after `ids` is filled, so that its error marks them as refused and they never pass for
+      // duplicates.
       refuseOptions('appendMany of a publisher', surplus);
       return snapshots;
     });
@@ -233,13 +279,16 @@ export class Publisher {
       const fields = checkedFields(options);
       stageFieldLines(snapshotValue(chunk), { ...fields, maxRecordBytes: this.#host.lane().maxRecordBytes }, records);
     } catch (error) {
-      // Otherwise the ids would pass for duplicates once a higher one is stored.
+      // The ids are noted as refused. Otherwise a retry would pass for a duplicate once a higher id is stored.
       this.refused(idsFrom(firstId, Math.max(1, lineCount(chunk))), error);
       throw error;
     }
   }
 
-  /** @internal As `appendEach`, with ids that count up from `firstId`. The records may be released at once. */
+  /**
+   * @internal As `appendEach`, with ids that count up from `firstId`. The caller may release `records` as soon as this
+   * returns, without awaiting the result.
+   */
   async appendStagedFrom(firstId: number, records: StagedRecords, signal?: AbortSignal): Promise<PublishedRange> {
     checkPublishingId(firstId);
     checkPublishingId(firstId + Math.max(0, records.length - 1));
@@ -247,17 +296,22 @@ export class Publisher {
     return this.#submit({ ids, bounded: false, signal, answer: answerRange }, () => records);
   }
 
-  /** @internal As `appendStagedFrom`, with valid ids that rise, and an answer for each record. */
+  /** @internal As `appendStagedFrom`, but with an answer for each record. The caller passes valid ids that rise. */
   async appendStaged(ids: readonly number[], records: StagedRecords, signal?: AbortSignal): Promise<Published[]> {
     return this.#submit({ ids, bounded: false, signal, answer: answerEach }, () => records);
   }
 
-  /** @internal Whether the records enter the log in one piece, which neither a crash nor another process divides. */
+  /**
+   * @internal Whether the records would be stored all together, so that no crash or other process can separate them.
+   */
   isAtomic(records: StagedRecords): boolean {
     return records.length === 1 || this.#pendingIds.isAtomic(this.#host.lane(), records);
   }
 
-  /** @internal Calls `work` with the last id. No failure or truncation comes between that and what `work` appends. */
+  /**
+   * @internal Calls `work` with the last id, at a moment when appends need not wait. So no failure or truncation can
+   * change the last id before the records that `work` appends synchronously.
+   */
   withLastId<T>(work: (last: number | undefined) => T): Promise<T> {
     return this.#inTurn<T>(() => {
       const { order, stream } = this.#host;
@@ -295,23 +349,23 @@ export class Publisher {
   skipRefused(): void {
     refuseOptions('skipRefused', arguments[0]);
     this.#refusals?.dropAll();
-    // Again once loaded: refusals may be on their way from another thread.
+    // Drop them again once the last id is loaded, because loading may bring refused ids from another thread.
     this.#inTurn(() => this.#refusals?.dropAll()).catch(() => undefined);
   }
 
-  /** @internal Notes that the ids were not appended, `age` milliseconds ago. */
+  /** @internal Notes that `error` refused these ids `age` milliseconds ago. */
   refused(ids: readonly number[], error: unknown, age: number = 0): void {
     this.#host.pending?.refused(this.#host.stream.streamId, error);
     refusalsOf(this.#host.stream, this.reference).refused(ids.filter(risingAbove(-1)), error, this.now() - age);
     this.#early?.resume();
   }
 
-  /** @internal For a retry that the caller has answered by itself. */
+  /** @internal Counts duplicates in the statistics, for a caller that has recognised a retry without appending it. */
   countDuplicates(records: number): void {
     this.#host.lane().countDuplicates(records);
   }
 
-  /** @internal Notes that some ids of the range, not known one by one, were not appended. */
+  /** @internal Notes that some ids in the range were not appended, when the caller does not know which. */
   dropped(range: IdRange): void {
     refusalsOf(this.#host.stream, this.reference).drop(range);
   }
@@ -325,7 +379,10 @@ export class Publisher {
     return this.#waiting.length === 0 && this.#pendingId?.isDurable !== false;
   }
 
-  /** Only the references of a shared store are loaded. */
+  /**
+   * Whether the last id may have risen elsewhere while this publisher was idle. `#loaded` is set only where the last id
+   * had to be fetched, as in a shared store.
+   */
   get #mayBeBehind(): boolean {
     return this.#loaded !== undefined && this.#isIdle;
   }
@@ -337,12 +394,12 @@ export class Publisher {
 
   /** @internal Whether the publisher has got as far as the id, here or through another process. */
   async hasReached(publishingId: number): Promise<boolean> {
-    // In an outage the caller goes on waiting, which is always safe.
+    // If the coordinator is unreachable, the last id known here is used. At worst the caller then waits longer.
     if (this.#mayBeBehind && (this.#lastId() ?? -1) < publishingId) await this.#catchUp().catch(unlessRetryable);
     return ((await this.lastPublishingId()) ?? -1) >= publishingId;
   }
 
-  /** The sender may have gone on through another process since its last id was loaded. */
+  /** Has the last id loaded again if the sender has published higher ids through another process. */
   async #catchUp(): Promise<void> {
     const references = this.#host.references();
     const lastPublished = await references.committed?.(this.reference);
@@ -357,7 +414,10 @@ export class Publisher {
     return this.#pendingIds.latest();
   }
 
-  /** `read` runs user code and may fill `ids`; no state is looked at before it returns. */
+  /**
+   * Runs a call now, or queues it. `read` returns its records, and may fill `ids`. It runs user code, which could call
+   * this publisher, so no state is looked at before it returns.
+   */
   #submit<T>({ ids, bounded, signal, answer }: Omit<Call<T>, 'records'>, read: () => CallRecords): Promise<T> {
     try {
       const call = { ids, records: read(), bounded, signal, answer };
@@ -375,13 +435,13 @@ export class Publisher {
     }
   }
 
-  /** Lets later trims know of a call that has not reached the lane. */
+  /** Makes later trims of the stream wait for a call that has not reached the lane yet. */
   #waits<T>(call: Promise<T>): Promise<T> {
     this.#host.pending?.watch(this.#host.stream.streamId, call);
     return call;
   }
 
-  /** Whether an id is a duplicate depends on the calls before it, such as a truncation. */
+  /** Queues a call on a blocked stream, without judging its ids: a truncation ahead of it may lower the last id. */
   #postpone<T>(order: StreamOrder, call: Call<T>): Promise<T> {
     const lane = this.#host.lane();
     if (call.bounded) lane.checkBacklog(this.#host.stream, order.bytes);
@@ -389,6 +449,7 @@ export class Publisher {
     return order.run([this.#host.stream], () => this.#submit(call, () => records), { keptBytes: bytesOf(records) });
   }
 
+  /** Runs `work` once the stream is not blocked and the last id is loaded, in order with the other calls. */
   async #inTurn<T>(work: () => T | Promise<T>): Promise<T> {
     const isReady = this.#isReady();
     const { order, stream } = this.#host;
@@ -402,7 +463,9 @@ export class Publisher {
     );
   }
 
-  /** Runs `work` after the calls that already wait. A refusal is noted before the next call runs. */
+  /**
+   * Runs `work` after the calls that already wait. If it throws, `ids` are noted as refused before the next call runs.
+   */
   #whenReady<T>(ids: readonly number[], work: () => T | Promise<T>): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       this.#waiting.push((failure) => {
@@ -433,7 +496,7 @@ export class Publisher {
     for (const run of this.#waiting.splice(0)) run(failure);
   }
 
-  /** Throws, with nothing appended, when the call is refused. */
+  /** Appends the call's fresh records and answers its duplicates. If it throws, it has appended nothing. */
   #append<T>(call: Call<T>): Promise<T> {
     const { ids } = call;
     const lane = this.#host.lane();
@@ -456,12 +519,12 @@ export class Publisher {
         return this.#waits(this.#holdBack(refusals, missing, freshIds));
       }
     }
-    // A duplicate is answered by its original.
+    // The pending record may be the original of one of these duplicates, so its caller can no longer withdraw it.
     if (freshIds.length < ids.length && this.#pendingId !== undefined) this.#pendingId.withdraw = undefined;
     const splits: GroupSplit[] = [];
-    // Kept, because a store that is closing no longer hands them out.
+    // The answers need the references later, when a store that is closing would no longer hand them out.
     const references = this.#host.references();
-    // An original that is still in flight may yet be refused, and its duplicate with it.
+    // A call of only duplicates waits for the pending records: if an original is refused, its duplicate must fail too.
     const appended =
       freshIds.length > 0
         ? this.#pendingIds.appendCall(lane, references, last, fresh, splits)
@@ -485,29 +548,31 @@ export class Publisher {
     return answers;
   }
 
-  /** The refused id that `ids` must not pass. */
+  /** Returns a refused id that must be resent before `ids` may be appended, if there is one. */
   #missing(ids: readonly number[]): number | undefined {
     const last = this.#lastId() ?? -1;
     const now = this.#pendingId?.isDurable === false ? undefined : this.now();
     return this.#refusals?.missing(last, ids.filter(risingAbove(last)), now);
   }
 
+  /** Keeps a retry in `EarlyRetries` until the lower ids have been resent, and then submits it again. */
   #waitEarly<T>(firstId: number, { ids, records: copies, signal, answer }: Call<T>): Promise<T> {
     const isEarly = (): boolean => {
       try {
         this.#host.lane();
         return this.#refusals?.mayWait(firstId) === true && this.#missing(ids) !== undefined;
       } catch {
-        // The stream takes no appends: resuming rejects the call with the reason.
+        // The stream takes no appends any more. The call stops waiting, and submitting it rejects with the reason.
         return false;
       }
     };
     const submit = async (): Promise<T> => {
       const { order, pending, stream } = this.#host;
-      // A truncation that blocks the stream may be waiting for a trim, which waits for this call.
+      // This call is about to queue behind a blocking call, such as a truncation. That may be waiting for a trim, which
+      // in turn waits for this call. Failing the trim prevents a deadlock.
       if (order?.isBlocked(stream) === true)
         pending?.failTrims(stream.streamId, notTrimmed('was overtaken by a later call'));
-      // Not bounded: the copies are in memory already.
+      // A full queue must not refuse the call now, because its copied records already take their memory.
       return this.#submit({ ids, bounded: false, signal, answer }, () => copies);
     };
     return new Promise((resolve) => {
@@ -515,11 +580,14 @@ export class Publisher {
     });
   }
 
-  /** A turn later: a loop that retries without a pause must not starve the retry that it waits for. */
+  /**
+   * Refuses `ids`, which would pass the refused id `missing`. It rejects only in the next turn of the event loop.
+   * Otherwise a sender that retries `ids` without a pause would keep the retry of `missing` from ever running.
+   */
   async #holdBack(refusals: RefusedIds, missing: number, ids: readonly number[]): Promise<never> {
     const error = refusals.block(missing, ids);
     const { cause } = refusals.state;
-    // Before the sender hears of it, and may turn to another process.
+    // Other processes learn of these ids before the sender gets the error, because it may resend through one of them.
     if (cause?.code === 'ERR_MILLRACE_CONFLICT')
       await this.#host.references().heldBack?.(this.reference, [ids[0] as number, ids.at(-1) as number], cause);
     await new Promise<void>((resolve) => setImmediate(resolve));
@@ -527,8 +595,8 @@ export class Publisher {
   }
 
   /**
-   * @internal The stream is to be truncated: returns what forgets the ids that are pending by now, for they may be
-   * truncated.
+   * @internal Called before a truncation. Returns a function that forgets the ids that were handed to the lane so far,
+   * because the truncation may remove their records.
    */
   pendingIdsToForget(): () => void {
     return this.#pendingIds.toForget();
@@ -546,7 +614,7 @@ export class Publisher {
   #lastId(references: PublisherReferences = this.#host.references()): number | undefined {
     const pending = this.#pendingIds.lastId;
     const known = references.publisher(this.reference)?.publishingId;
-    // A producer in another thread may have gone on since the last pending id here.
+    // A producer in another thread may have published higher ids since this thread's latest append.
     return pending === undefined || known === undefined ? (pending ?? known) : Math.max(pending, known);
   }
 }
@@ -561,7 +629,7 @@ function unlessRetryable(error: unknown): void {
   if (!isMillraceError(error) || !error.retryable) throw error;
 }
 
-/** A predicate for ids in call order: true of each that is above `highest` and above all before it. */
+/** Returns a predicate for ids in call order, which accepts each id that is above `highest` and all ids before it. */
 function risingAbove(highest: number): (id: number) => boolean {
   return (id) => {
     if (id <= highest) return false;

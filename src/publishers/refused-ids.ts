@@ -1,7 +1,16 @@
 /**
- * The ids of one publisher that were refused. Deduplication compares with the last id only, so an id that passed a
- * refused one would make its retry look like a duplicate. Higher ids are therefore refused until the retry comes; if
- * the sender moves on instead, the gap is remembered and a late retry gets an error.
+ * Remembers the refused ids of one publisher. Deduplication compares only with the last id, so storing a higher id
+ * would make the retry of a refused one look like a duplicate. A refused id goes through these states:
+ *
+ * 1. After a retryable error it is *awaited*: higher ids are held back until the sender resends it.
+ * 2. It is *dropped* if its error is not retryable, if the sender skips it, or if no retry comes within the *retry
+ *    window*. Higher ids may now pass it.
+ * 3. Once a higher id is appended, the dropped id lies in a *gap*. A late retry then gets an error instead of the
+ *    answer "duplicate".
+ *
+ * An id that a conflict has refused may also be stored through another process. It is *unjudged* while no commit has
+ * compared its record with the stream, *contested* if the stream has another record or none under it, and *unknown* if
+ * that could not be found out.
  */
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { required } from '../base/assert.ts';
@@ -10,37 +19,40 @@ import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
 import type { IdRange } from '../tracking/stream-references.ts';
 
-/** Milliseconds that a sender has for its retry before it counts as having dropped the refused ids. */
+/** The retry window: milliseconds that a sender has to resend a refused id, before the awaited ids are dropped. */
 const RETRY_WINDOW = 5_000;
-/** The same for a sender that is seen to retry: its backoff for the missing id may be long. */
+/** The retry window of a sender that has begun to resend ids. Its backoff for the missing id may be long. */
 const BACKOFF_WINDOW = 120_000;
-/** Refused ids beyond this many count as dropped. */
+/** At most this many ids are awaited. Beyond that, the highest are dropped. */
 const AWAITED_MAX: number = 2 ** 20;
 /** At least this many of the latest gaps are remembered. */
 const GAPS_KEPT = 65_536;
 
 const EMPTY: IdRange = [Infinity, -Infinity];
 
-/** Plain data: it moves to another thread with its stream. */
+/** This state is plain data, because it is sent to another thread when that thread takes over the stream. */
 export interface RefusalState {
-  /** Ids whose retry is expected, ascending. Those up to the publisher's last id have no effect. */
+  /** The ids whose retry is expected, ascending. Entries at or below the publisher's last id have no effect. */
   awaited: number[];
-  /** Why the latest of them was refused. */
+  /** The error that most recently refused an awaited id. */
   cause: { readonly code: ErrorCode; readonly message: string } | undefined;
   /** When the store last answered the sender, by the monotonic clock, which all threads share. */
   answeredAt: number;
-  /** Covers the refused ids that higher ones may pass. */
+  /** One range that covers all dropped ids. */
   dropped: IdRange;
-  /** Gaps between appended ids that hold a refused id, ascending. */
+  /** The ranges that the appended ids have skipped and that may include a refused id, ascending. */
   gaps: IdRange[];
 }
 
-/** Where the refused ids of a stream are kept, by publisher; absent until there is one. */
+/** A stream's state, which keeps the refused ids of each publisher. The map is absent until an id is refused. */
 export interface RefusalOwner extends WritableStreamState {
   refusals?: Map<string, RefusedIds> | undefined;
 }
 
-/** With one publisher too many, the one that was refused least recently is forgotten. */
+/**
+ * Returns the publisher's `RefusedIds`, which it creates if needed. If the stream then has more than `PUBLISHERS_MAX`,
+ * it forgets the publisher that was refused least recently.
+ */
 export function refusalsOf(stream: RefusalOwner, reference: string): RefusedIds {
   stream.refusals ??= new Map();
   const refusals = stream.refusals.get(reference) ?? new RefusedIds(reference);
@@ -54,29 +66,38 @@ export function refusalsOf(stream: RefusalOwner, reference: string): RefusedIds 
 export class RefusedIds {
   readonly state: RefusalState = { awaited: [], cause: undefined, answeredAt: -Infinity, dropped: EMPTY, gaps: [] };
   readonly #reference: string;
-  /** When the retry window began; `undefined` until an id that must wait is offered. */
+  /** When the retry window began. It is `undefined` until the sender sends an id that must be held back. */
   #blockedSince: number | undefined;
-  /** The sender let the retry window pass and has not retried since: it sheds load, and is not held back again. */
+  /**
+   * Set when the sender lets the retry window pass. It is then taken to discard refused records on purpose (to shed
+   * load), and none of its ids are held back until it resends a refused one.
+   */
   #isShedding = false;
-  /** The sender has resent one of the awaited ids. The highest does not count: it may want only its newest record. */
+  /**
+   * Set once the sender resends an awaited id, which earns it the longer retry window. Resending the highest awaited id
+   * does not count, because that sender may care only about its newest record.
+   */
   #isRetrying = false;
   /**
-   * Ids refused since a retry last failed. Only their retries may wait for a lower id: the sender of any other may be
-   * waiting for its answer before it starts the next round.
+   * The ids that were refused since a retry last failed, that is, in the sender's current round of retries. Only their
+   * retries may wait in `EarlyRetries`. A retry from an earlier round is refused at once, because the sender may be
+   * waiting for its answer before it starts the next round, which would resend the missing id.
    */
   readonly #latestRound = new Set<number>();
-  /** Covers the ids that a conflict refused before the publisher had reached them in another process. */
+  /** Covers the unjudged ids: a conflict refused them while they were still above the committed last id. */
   #unjudged = EMPTY;
-  /** Covers those that it had reached, and whose records could not be looked up. */
+  /**
+   * Covers the unknown ids: a conflict refused them, and it is not known whether another process stored their records.
+   */
   #unknown = EMPTY;
-  /** Ids that a conflict refused and that hold another record or none, ascending. */
+  /** The contested ids, ascending: a conflict refused them, and the stream has another record or none under them. */
   readonly #contested: IdRange[] = [];
 
   constructor(reference: string) {
     this.#reference = reference;
   }
 
-  /** Whether it holds no id back and remembers no gap. */
+  /** Whether nothing is remembered about any refused id. */
   get isEmpty(): boolean {
     const { awaited, dropped, gaps } = this.state;
     return (
@@ -86,13 +107,13 @@ export class RefusedIds {
     );
   }
 
-  /** A conflict with another process, which had reached `lastId`, has refused the ids. */
+  /** Notes that a conflict has refused a range of ids. Those above the committed `lastId` become unjudged. */
   conflicted([from, to]: IdRange, lastId: number): void {
     const [start, end] = this.#unjudged;
     this.#unjudged = [lastId >= from ? Math.min(lastId, to) + 1 : Math.min(start, from), Math.max(end, to)];
   }
 
-  /** Unlike a gap, such an id may be stored, with the record of another process. */
+  /** Adds ranges of contested ids. Unlike an id in a gap, a contested id may have a record, from another process. */
   contest(ranges: readonly IdRange[]): void {
     const known = this.#contested;
     for (const [from, to] of ranges) {
@@ -116,8 +137,9 @@ export class RefusedIds {
   }
 
   /**
-   * The id up to which `ids` are duplicates without a look. Another process may have passed what a conflict refused, so
-   * that goes to the coordinator again. `pending`: the last id that was appended here.
+   * Returns the id up to which `ids` may be answered as duplicates from the last id alone. That is `last`, or less if
+   * `ids` include an unjudged id: another process may have passed that id without storing its record, so the record
+   * must go to a commit, which judges it. `pending` is the last id that this process has appended.
    */
   trusted(last: number, pending: number, ids: readonly number[]): number {
     const [from, to] = this.#unjudged;
@@ -125,7 +147,7 @@ export class RefusedIds {
     return Math.min(last, (first ?? Infinity) - 1);
   }
 
-  /** Whether it may hold an id back. */
+  /** Whether any id is awaited, so that higher ids may have to be held back. */
   get isAwaiting(): boolean {
     return this.state.awaited.length > 0;
   }
@@ -137,7 +159,9 @@ export class RefusedIds {
     return isAwaited || Math.max(last + 1, dropped[0]) <= Math.min(next - 1, dropped[1]);
   }
 
-  /** Only a retryable error holds higher ids back. */
+  /**
+   * Notes that `error` refused the ids at the time `at`. They are awaited if it is retryable, and otherwise dropped.
+   */
   refused(ids: readonly number[], error: unknown, at: number): void {
     if (!isMillraceError(error) || !error.retryable) {
       this.#giveUp(ids);
@@ -165,8 +189,9 @@ export class RefusedIds {
   }
 
   /**
-   * The refused id that the new `ids` must not pass. `now` is absent while earlier appends are in flight: the sender
-   * may be waiting for those before it retries.
+   * Returns an awaited id that the fresh `ids` would pass, if there is one. If the retry window is over, it drops all
+   * awaited ids instead. `now` is `undefined` while earlier appends are in flight. The window cannot end then, because
+   * the sender may be waiting for their answers before it retries.
    */
   missing(last: number, ids: readonly number[], now: number | undefined): number | undefined {
     const { awaited } = this.state;
@@ -182,7 +207,8 @@ export class RefusedIds {
     if (missing === undefined || missing > (ids.at(-1) ?? last)) return undefined;
     const window = this.#isRetrying ? BACKOFF_WINDOW : RETRY_WINDOW;
     if (now !== undefined) {
-      // A retry may follow a backoff of any length, and those of lower ids are then about to come too.
+      // A resent id starts the window now, however long its backoff was, because the retries of lower ids are probably
+      // about to arrive too. For a new id, the window counts from the store's last answer.
       this.#blockedSince ??= isResent ? now : this.state.answeredAt;
       this.#isShedding ||= now - this.#blockedSince >= window;
     }
@@ -195,7 +221,7 @@ export class RefusedIds {
     return this.#latestRound.has(id);
   }
 
-  /** Refuses ids that would pass the `missing` one. */
+  /** Holds back `ids`, which would pass the awaited id `missing`. They are awaited too. Returns the error for them. */
   block(missing: number, ids: readonly number[]): MillraceError {
     const cause = required(this.state.cause, 'an awaited id has a cause');
     if (cause.code === 'ERR_MILLRACE_CONFLICT') this.conflicted([ids[0] as number, ids.at(-1) as number], -1);
@@ -216,6 +242,7 @@ export class RefusedIds {
     throw notStored(this.#reference, publishingId);
   }
 
+  /** Notes that `ids` were handed to the lane. Dropped ids that they skip become gaps. */
   accepted(last: number, ids: readonly number[]): void {
     this.rewind((ids[0] as number) - 1);
     const { state } = this;
@@ -233,7 +260,10 @@ export class RefusedIds {
     this.#blockedSince = undefined;
   }
 
-  /** Those in the range are judged at their commit. Lower ones cannot follow them there. */
+  /**
+   * Updates the unjudged ids when the ids from `first` to `last` are appended. Their commit will judge these ids.
+   * Unjudged ids below `first` can no longer be appended, so they become unknown.
+   */
   #passUnjudged(first: number, last: number): void {
     const [from, to] = this.#unjudged;
     if (last < from) return;
@@ -241,21 +271,25 @@ export class RefusedIds {
     this.#unjudged = last < to ? [last + 1, to] : EMPTY;
   }
 
-  /** The ids above `last` were truncated or not committed: gaps among them can be filled again. */
+  /**
+   * The ids above `last` were truncated or not committed. Gaps above it turn back into dropped ids, which may be sent.
+   */
   rewind(last: number): void {
     const { gaps } = this.state;
     if ((gaps.at(-1)?.[1] ?? last) <= last) return;
     for (const gap of gaps.splice(partitionPoint(gaps, ([, to]) => to <= last))) this.drop(gap);
   }
 
-  /** No retry is expected any more. */
+  /** Drops all awaited ids, so that no id is held back any more. */
   dropAll(): void {
     this.#giveUp(this.state.awaited);
     this.#isRetrying = false;
     this.#latestRound.clear();
   }
 
-  /** The state for the thread that has the stream now, and awaits the retries from here on. */
+  /**
+   * Returns a copy of the state for the thread that holds the stream now. That thread awaits the retries from now on.
+   */
   handOver(): RefusalState {
     const state = structuredClone(this.state);
     this.dropAll();
@@ -271,7 +305,10 @@ export class RefusedIds {
     if (gaps.length > 0) this.state.gaps = gaps;
   }
 
-  /** Another thread left these gaps without knowing what was refused here meanwhile. */
+  /**
+   * Takes the ranges of ids that another thread has skipped. That thread did not know which ids this one refused
+   * meanwhile, so each range that includes an awaited id becomes a gap here.
+   */
   passed(left: readonly IdRange[]): void {
     const { awaited, gaps } = this.state;
     for (const [from, to] of left) {
@@ -293,7 +330,7 @@ export class RefusedIds {
     }
   }
 
-  /** Ids in the range may have been refused, and hold no others back. */
+  /** Notes a range as dropped: its ids may have been refused, but they hold no higher ids back. */
   drop([from, to]: IdRange): void {
     const { dropped } = this.state;
     this.state.dropped = [Math.min(dropped[0], from), Math.max(dropped[1], to)];
@@ -309,7 +346,7 @@ export function notStored(reference: string, publishingId: number): MillraceErro
   );
 }
 
-/** Joins consecutive ids to the last of `ranges`, which it returns. */
+/** Adds ascending ids to `ranges`, and returns `ranges`. An id that directly follows the last range extends it. */
 export function addIds(ranges: IdRange[], ids: readonly number[]): IdRange[] {
   for (const id of ids) ranges.push([ranges.at(-1)?.[1] === id - 1 ? (ranges.pop() as IdRange)[0] : id, id]);
   return ranges;

@@ -1,6 +1,38 @@
 /**
- * Looks, at an interval, for what other processes have committed. One look may fail for a reason that passes; after
- * many in a row what is known here is stale, and readers are told instead of waiting for what they could not see.
+ * A read-only store, the *reader*, shows what another process, the *writer*, has made durable. It takes no lock and
+ * needs only the files, so the append path does nothing for it. The files change while they are read, so the reader
+ * must tell a race from corruption.
+ *
+ * The manifest is a snapshot and a *log* of later events, which together give the coordinator's *state*. The file
+ * `CURRENT` has their number. Both that log and the WAL consist of checksummed *blocks*. A WAL block has a sequence
+ * number and holds *frames*: consecutive records of one stream, a tracking update or a truncation. A *slot generation*
+ * is one use of a slot and its file, which the writer reuses after the flush. A *torn* block is one whose write did not
+ * finish, so it was never acknowledged.
+ *
+ * `Refresher`, below, *polls* the coordinator. For a directory, `FollowingLedger` then makes a *pass* of these steps,
+ * and up to two more if a pass finds a flush or has a fault to confirm:
+ *
+ * 1. It checks that the directory was not replaced (`manifest/continuity.ts`), and measures the manifest's log. Every
+ *    trim up to that size follows appends that the next step finds.
+ * 2. `LaneFollower` copies the new WAL blocks into memory, and syncs their files.
+ * 3. The ledger applies the log up to the measured size. If the log has grown, queries wait from here to the end of the
+ *    pass.
+ * 4. `FollowedLog` releases the copies of flushed slot generations. `FollowedStreams` takes over the manifest's trims
+ *    and deletions, and wakes the followers.
+ * 5. `FollowedLane` indexes the new frames in a *memtable*, the same index of unflushed frames that the writer uses. It
+ *    *shows* each complete block: reads can then see its records.
+ *
+ * Without a WAL, a pass only syncs and applies the manifest's log. Long work runs in *slices*, between which the event
+ * loop turns.
+ *
+ * The invariants are:
+ *
+ * - The reader shows only what no crash can take back, and all of an atomic batch or none of it.
+ * - A slot's copy is kept until the manifest has its flush, even if the writer has reused the file.
+ * - While a lane cannot be followed to its end, reads fail rather than return a part of a stream.
+ * - A reader whose directory was replaced never reads it again.
+ *
+ * Backups and `verify` read a running writer's WAL with the same code, `LiveLane` and `LiveSlot`.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { Background } from '../base/background.ts';
@@ -10,22 +42,30 @@ import type { Followers } from '../read/followers.ts';
 import type { Removals } from '../read/removals.ts';
 import type { Watcher } from '../read/watcher.ts';
 
-/** Milliseconds between looks. */
+/** Milliseconds between polls. */
 const POLL_INTERVAL = 100;
-/** Milliseconds between looks at how streams are configured. */
+/** Milliseconds between checks for changed settings of streams. */
 const CONFIG_INTERVAL = 5_000;
-/** For so long readers do not notice that every look fails. */
+/** Milliseconds for which every poll may fail before reads fail too. */
 const STALE_AFTER = 5_000;
 
 export interface RefresherParts {
   readonly coordinator: Pick<Coordinator, 'refresh'>;
   readonly followers: Pick<Followers, 'wakeAll'>;
   readonly removals: Removals;
-  /** A followed WAL wakes the followers of the streams that have changed, so the watcher need not ask for all. */
+  /**
+   * The reader's copy of the WAL, if there is one. It wakes the followers of the streams that have changed. Without it,
+   * `watcher` does that, by asking the coordinator about every followed stream after each poll.
+   */
   readonly followed?: { readonly failure: MillraceError | undefined } | undefined;
   readonly watcher?: Watcher | undefined;
 }
 
+/**
+ * Polls for what other processes have committed. A single failed poll is tolerated, because its cause may pass. Once
+ * polls have failed for `STALE_AFTER`, or the directory was replaced, the store is *stale*: reads throw the error,
+ * instead of waiting for records that they would never see.
+ */
 export class Refresher {
   readonly #parts: RefresherParts;
   #failingSince: number | undefined;
@@ -41,14 +81,14 @@ export class Refresher {
     background.task('settings').every(CONFIG_INTERVAL, takeOverConfigs);
   }
 
-  /** Set while the directory holds no store, or not the one that was opened. */
+  /** The error of a stale store whose directory holds no store, or not the store that was opened. */
   get lostDirectory(): MillraceError | undefined {
     const error = this.#error;
     if (!this.#isStale || !isMillraceError(error)) return undefined;
     return ['ERR_MILLRACE_STORE_NOT_FOUND', 'ERR_MILLRACE_FOREIGN_FILE'].includes(error.code) ? error : undefined;
   }
 
-  /** Throws what keeps this process from seeing anything new. */
+  /** Throws the error that keeps this process from seeing new records, if there is one. */
   check(): void {
     if (this.#isStale) throw this.#error;
     const failure = this.#parts.followed?.failure;
@@ -67,7 +107,7 @@ export class Refresher {
       this.#failingSince ??= clock.monotonic() - POLL_INTERVAL;
       this.#isStale = isReplacement(error) || clock.monotonic() - this.#failingSince >= STALE_AFTER;
       this.#error = error;
-      // Followers look again, and learn why there is nothing more to read.
+      // Waiting followers are woken, so that they read again and get the error.
       if (this.#isStale) followers.wakeAll();
       throw error;
     }

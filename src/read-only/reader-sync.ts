@@ -17,12 +17,15 @@ export async function syncAsReader(fileSystem: FileSystem, file: FileHandle): Pr
   }
 }
 
-/** Whether a sync has failed for the disk's sake, and not because this process may not sync. */
+/** Whether a sync has failed because of the disk, and not because this process is not allowed to sync. */
 export function isFailedSync(error: unknown): boolean {
   return isSystemError(error, 'EIO', 'ENOSPC', 'EDQUOT');
 }
 
-/** Whether the disk is known to differ from the page cache in that range. It takes direct I/O to know. */
+/**
+ * Whether a range of the file is known to differ between the disk and the page cache, or the disk fails to read it. The
+ * comparison needs direct I/O, and the answer is false where that is not available.
+ */
 export async function isOnlyCached(
   fileSystem: FileSystem,
   file: FileHandle,

@@ -1,6 +1,7 @@
 /**
  * Keeps the segments of a backup readable while another process deletes them: a file that is open outlives its name.
- * Needs no write access to the store.
+ * Needs no write access to the store. If a segment that is not held is gone, the backup goes on with a newer state. The
+ * writer's own backup needs none of this, because it flushes first and holds its deletions back.
  */
 import { descriptorLimit } from '../../base/descriptors.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';

@@ -1,4 +1,24 @@
-/** Asks the coordinator for the publishers of a shared stream. What cannot be confirmed is a retryable error. */
+/**
+ * Asks the coordinator for the last ids of a shared stream, and confirms duplicates before they are answered.
+ *
+ * A process that already knows a higher id answers "duplicate" without comparing records, as a local store does. That
+ * would be wrong for an id that a conflict has refused. So a process *notes* such ids with the coordinator before it
+ * reports the conflict, and later also the range of ids that it holds back because of it. PostgreSQL keeps the notes
+ * for at least a week, in the table `consumer_stamps`.
+ *
+ * Before any duplicate is answered, `confirm` asks for the notes and whether the stream still exists, in one query for
+ * the calls that arrive together. For a noted id it searches for the original, and answers as `resends.ts` lists for a
+ * resend. If the search finds nothing certain, an id that the conflict found overtaken is still refused, within the
+ * publisher's latest 256 ranges of such ids. An id that another record has taken is then refused only by the process
+ * that reported the conflict.
+ *
+ * If the coordinator fails or takes over 2 s, the call rejects with `ERR_MILLRACE_UNAVAILABLE`. Its fresh records may
+ * be stored, and are duplicates in the retry. Later duplicates and empty batches, of any stream, do not wait until the
+ * coordinator has answered again.
+ *
+ * Only PostgreSQL's coordinator takes notes. With any other, only the process that reported a conflict knows of it. The
+ * same holds for ids that a process held back while the coordinator did not answer.
+ */
 import { notStored } from '../refused-ids.ts';
 import type { Duplicate, IdRange } from '../../tracking/stream-references.ts';
 import type { SharedLookups } from '../../coordinator/shared-lookups.ts';
@@ -11,7 +31,7 @@ import type { WaitLimit } from '../../tracking/wait-limit.ts';
 interface Note {
   readonly key: string;
   ids: IdRange;
-  /** Absent if the latest write has failed. */
+  /** The latest write of the note to the coordinator. It is absent if that write has failed. */
   written?: Promise<void> | undefined;
 }
 
@@ -25,9 +45,9 @@ export interface LastIdLookupsHost extends OriginalsSource {
 export class LastIdLookups {
   readonly #streamId: number;
   readonly #host: LastIdLookupsHost;
-  /** By publisher, the records that wait for the next search. */
+  /** For each publisher, the supposed duplicates that wait for the next search for their originals. */
   readonly #doubted = new Map<string, Duplicate[]>();
-  /** By conflict. */
+  /** The note of each conflict, under the object that stands for the conflict. */
   readonly #notes = new WeakMap<object, Note>();
 
   constructor(streamId: number, host: LastIdLookupsHost) {
@@ -40,7 +60,10 @@ export class LastIdLookups {
     return lookups.share(`${this.#streamId} ${reference}`, () => coordinator.publisherMark(this.#streamId, reference));
   }
 
-  /** See `PublisherReferences.confirm`. */
+  /**
+   * Resolves if the records may be answered as duplicates. For ids that a conflict has refused, it waits for the
+   * `earlier` appends, searches for the originals, and rejects if a record is not stored.
+   */
   async confirm(reference: string, duplicates: readonly Duplicate[], earlier: Promise<unknown>): Promise<void> {
     const { refusedIds = [], missingIds = [] } = (await this.#askBriefly(reference)) ?? {};
     const doubted = duplicates.filter(
@@ -56,7 +79,9 @@ export class LastIdLookups {
     if (refuted !== undefined) throw notStored(reference, refuted.publishingId);
   }
 
-  /** Calls that arrive together share one write. Never rejects. */
+  /**
+   * Adds a range of held-back ids to the conflict's note. Calls that arrive together share one write. Never rejects.
+   */
   heldBack(reference: string, [first, last]: IdRange, conflict: object): Promise<void> {
     const note: Note = this.#notes.get(conflict) ?? { key: `note ${(notesMade += 1)}`, ids: [first, last] };
     if (note.written !== undefined && first >= note.ids[0] && last <= note.ids[1]) return note.written;
@@ -87,7 +112,8 @@ export class LastIdLookups {
       for (const record of parts[index] ?? []) {
         const id = record.publishingId;
         if (ids.has(id) || id < unknown[0] || id > unknown[1]) record.isRefuted = ids.has(id);
-        // An original that is gone for good leaves only the last id to go by, as in a local store.
+        // An interrupted search is worth a retry. If the original is gone for good, the record's verdict stays as it
+        // was: unless a conflict has refuted it, it is a duplicate by the last id alone, as in a local store.
         else if (wasInterrupted && !record.isRefuted) throw unconfirmed(reference, 'the originals could not be read');
       }
     }
@@ -112,7 +138,10 @@ function covers(ranges: readonly IdRange[], id: number): boolean {
   return ranges.some(([from, to]) => id >= from && id <= to);
 }
 
-/** As few lists as possible in which the ids ascend. Several calls may have sent the same id. */
+/**
+ * Divides the records into as few lists as possible whose ids rise strictly, as a search requires. More than one list
+ * is needed if several calls have sent the same id.
+ */
 function ascendingParts(records: readonly Duplicate[]): Duplicate[][] {
   const parts: Duplicate[][] = [];
   let index = 0;

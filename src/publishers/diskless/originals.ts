@@ -1,6 +1,10 @@
 /**
- * Finds out whether another process has stored the records whose ids its publisher has reached there. The last id does
- * not tell: a higher id may have overtaken them, or a second sender may use the same ids for other records.
+ * Searches a shared stream for the originals of records whose ids the publisher has reached through another process.
+ * The last id alone does not prove that they are stored: a higher id may have overtaken them, or a second sender may
+ * use the same ids for other records. An id is *refuted* once the search proves that its record is not stored.
+ *
+ * Only the last record of a frame has a stored id. The ids of the records before it are *inexact*: counting back gives
+ * only an upper bound, because ids may have gaps.
  */
 import type { IdRange, Resent } from '../../tracking/stream-references.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -15,9 +19,9 @@ import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { IdBound } from '../../record/published-position.ts';
 import type { RecordBatch, StreamRecord } from '../../record/record-batch.ts';
 
-/** Back from the publisher's latest record. */
+/** A search reads at most this many bytes, backwards from the publisher's latest record. */
 const SEARCH_BYTES: number = 64 * MIB;
-/** Milliseconds for all searches of one commit, since the later commits of the process wait for them. */
+/** The searches of one commit get this many milliseconds in all, because the process's later commits wait for them. */
 const SEARCH_TIME = 5_000;
 
 type Content = Pick<StreamRecord, 'key' | 'value'>;
@@ -28,22 +32,25 @@ export interface OriginalsSource {
   readonly timers: Timers;
 }
 
-/** Compares records with those of their publisher in the stream, newest first. */
+/** Compares the given records with their publisher's records in the stream, newest first. */
 export class OriginalsSearch {
   readonly streamId: number;
   readonly reference: string;
   /** The ids that the publisher has passed over or given to other records, descending. */
   readonly refuted: number[] = [];
-  /** Whether an outage or the time limit has ended it, so that another search may find more. */
+  /** Whether an outage or the time limit has ended the search, so that another search may find more. */
   wasInterrupted: boolean = true;
-  /** Those that are not accounted for yet. */
+  /** The records that are neither found nor refuted yet, by ascending id. */
   readonly #left: Resent[];
-  /** Ids, descending, that equal records compete for: a frame does not tell which of them it holds. */
+  /**
+   * The ids, descending, whose record equals a stored one that another id has matched already. The frame does not tell
+   * which of the two ids the stored record has.
+   */
   readonly #ambiguous: number[] = [];
   #frame = new InexactRecords();
   readonly #hasLastId: boolean;
   #differs = false;
-  /** Every record from here to the last id was seen. */
+  /** The search has seen every record from this offset up to the publisher's latest record. */
   #end: number;
   #bytes = 0;
   #isOver = false;
@@ -57,22 +64,31 @@ export class OriginalsSearch {
     this.#end = lastPublished.offset + 1;
   }
 
-  /** Where originals cannot be read, the last id vouches only for a resend that includes it. */
+  /**
+   * Whether all the records count as duplicates. If some originals could not be read, they count only if the records
+   * include the publisher's last id, which suggests that the same call was stored elsewhere.
+   */
   get isConfirmed(): boolean {
     return this.refuted.length + this.#ambiguous.length === 0 && (this.#left.length === 0 || this.#hasLastId);
   }
 
-  /** The ids whose records are not stored, ascending. Those behind a second sender's record are taken to be its own. */
+  /**
+   * The ids whose records are not stored, ascending. If the search has met a different record under one of the ids, a
+   * second sender uses them, and the ids that the search did not reach are assumed to be that sender's too.
+   */
   get missing(): number[] {
     return [...(this.#differs ? this.#left : []).map(({ publishingId }) => publishingId), ...this.refuted.toReversed()];
   }
 
-  /** `missing`, unless a second sender has shown, for whom these ids may be true duplicates. */
+  /**
+   * The ids that other processes may treat as having no record. That is `missing`, unless the search has found a second
+   * sender, whose own resends of these ids may be true duplicates.
+   */
   get overtaken(): number[] {
     return this.#differs ? [] : this.missing;
   }
 
-  /** Covers the ids of which nothing is known. */
+  /** A range that covers the ids that the search has neither found nor refuted. */
   get unknown(): IdRange {
     return [
       this.#left[0]?.publishingId ?? this.#ambiguous.at(-1) ?? Infinity,
@@ -80,7 +96,10 @@ export class OriginalsSearch {
     ];
   }
 
-  /** Never rejects: what cannot be read stays unconfirmed, which is reported to its sender and stops nobody else. */
+  /**
+   * Runs the searches within the time limit, and never rejects. A record whose original cannot be read stays
+   * unconfirmed, which affects only its own sender.
+   */
   static async runAll(source: OriginalsSource, searches: readonly OriginalsSearch[]): Promise<void> {
     const work = sideBySide(searches, (search) =>
       withoutLosing(source.coordinator, () => search.#run(source)).then(
@@ -110,7 +129,10 @@ export class OriginalsSearch {
     }
   }
 
-  /** Returns whether to go on. A missing offset ends the search, because its record may have been an original. */
+  /**
+   * Compares the records of a batch, and returns whether the search should go on. A missing offset ends the search,
+   * because the removed record may have been an original.
+   */
   #take(batch: RecordBatch): boolean {
     if (this.#isOver) return false;
     const bounds = batch.publishedBounds(this.reference);
@@ -141,7 +163,10 @@ export class OriginalsSearch {
     while ((this.#left.at(-1)?.publishingId ?? id) > id) this.#refute(this.#left.pop() as Resent);
   }
 
-  /** Every place where the record may be has been seen. Returns whether it is certain that it is in none. */
+  /**
+   * Called once the search has passed every place where the record could be. Refutes its id and returns true, unless an
+   * inexact record of the current frame equals it.
+   */
   #refute(record: Resent): boolean {
     const free = this.#frame.take(record);
     if (free === undefined) this.refuted.push(record.publishingId);
@@ -150,17 +175,26 @@ export class OriginalsSearch {
   }
 }
 
-/** The records before the last of one frame. Its ids may have gaps, so each may have a lower id than it seems. */
+/**
+ * The records of one frame except its last, as far as the search has seen them. Their ids are inexact, so any of them
+ * may be the original of a lower id than the one it was compared with.
+ */
 class InexactRecords {
   readonly #added: (readonly [Content, isTaken: boolean])[] = [];
-  /** By content. It is filled only when a record is not where it was expected. */
+  /**
+   * For each content, how many of these records no id has matched yet. It is filled only by `take`, which is called
+   * only when a record is not where it was expected.
+   */
   readonly #free = new Map<string, number>();
 
   add(stored: Content, isTaken: boolean): void {
     this.#added.push([stored, isTaken]);
   }
 
-  /** Returns how many equal records no other id has taken, or `undefined` if none is equal. */
+  /**
+   * Matches `record` with an equal stored record. Returns how many equal records were still unmatched before this call,
+   * or `undefined` if none is equal.
+   */
   take(record: Content): number | undefined {
     for (const [stored, isTaken] of this.#added.splice(0)) {
       const text = textOf(stored);

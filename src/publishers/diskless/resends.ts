@@ -1,6 +1,24 @@
 /**
- * Judges the published records of a slot generation's refused runs: they are duplicates, or conflict with another
- * process.
+ * Decides whether published records that a commit has refused are duplicates, or conflict with another process.
+ *
+ * A process of a shared store may learn only at the commit of a *slot generation* (one use of a slot of the ring) that
+ * a publisher has already reached an id elsewhere. The coordinator then refuses the run. The process searches the
+ * stream for the original (`originals.ts`), and answers by what it finds:
+ *
+ * - A record with the same key and value: the append is a duplicate, and so is a resend.
+ * - Another record, as when two senders share a name, or no record, because a higher id has *overtaken* the id:
+ *   `ERR_MILLRACE_CONFLICT`. A resend gets `ERR_MILLRACE_INVALID_ARGUMENT`, and needs a new id.
+ * - Nothing, because of an outage or the search's time limit: the append is a duplicate if the records include the
+ *   publisher's last id, and otherwise a conflict. A resend gets `ERR_MILLRACE_UNAVAILABLE`, and can be retried.
+ * - Nothing for good, because records are removed or lost, or the search reaches its limit in bytes: the append is
+ *   answered as in the previous case. A resend is a duplicate, like any id that is not above the last id.
+ *
+ * A conflict also rejects the publisher's other appends in that run, those in flight behind them, and trims that wait
+ * for the stream. Other callers' appends succeed. If the rejected ids are reached elsewhere before they are resent,
+ * their originals are searched for in the same way.
+ *
+ * Before the process reports a conflict, it notes the ids with the coordinator, so that every process checks their
+ * resends. `last-id-lookups.ts` describes that.
  */
 import { addIds, type RefusedIds } from '../refused-ids.ts';
 import type { IdRange, Resent } from '../../tracking/stream-references.ts';
@@ -18,12 +36,12 @@ import type { SpannedPendingId } from '../../tracking/shared-slot-generation.ts'
 
 type Place = Pick<FlushJob, 'ring' | 'geometry' | 'slots'>;
 
-/** The pending ids of one publisher in the refused runs, in order. */
+/** The pending ids of one publisher in the runs that the commit has refused, in order. */
 export interface RefusedPendingIds {
   readonly streamId: number;
   readonly reference: string;
   readonly pendingIds: SpannedPendingId[];
-  /** Set by `judge`. */
+  /** The publisher's committed last id and its offset, which `judge` fills in. */
   lastPublished?: LastPublished | undefined;
 }
 
@@ -46,7 +64,10 @@ export class SlotGenerationResends {
     this.#place = place;
   }
 
-  /** Afterwards a publisher has a `conflict`, or its records up to its last id are duplicates. It may be repeated. */
+  /**
+   * Searches for the originals of the refused records. Afterwards, either `conflict` returns an error for a publisher,
+   * or its records up to its last id are duplicates. It is safe to call this again after a failure.
+   */
   async judge(publishers: readonly RefusedPendingIds[]): Promise<void> {
     await sideBySide(publishers, async (publisher) => {
       publisher.lastPublished = await this.#trackers.refreshLastId(publisher.streamId, publisher.reference);
@@ -60,7 +81,7 @@ export class SlotGenerationResends {
       (publisher) =>
         failed.has(nameOf(publisher)) || this.#trackers.hasConflict(publisher.streamId, publisher.reference),
     );
-    // Before its sender hears of the conflict, and may turn to another process.
+    // Other processes learn of the conflict before the sender does, because it may resend through one of them.
     await sideBySide(conflicting, (publisher) => this.#tellOthers(publisher, failed.get(nameOf(publisher))?.overtaken));
     for (const { streamId, reference, isConfirmed, missing, unknown } of searches) {
       if (isConfirmed) continue;
@@ -72,7 +93,10 @@ export class SlotGenerationResends {
     }
   }
 
-  /** Rejects only in an outage, since a missing note must not stop the store. */
+  /**
+   * Notes the refused ids with the coordinator, and which of them are `missing` from the stream. It ignores a
+   * `MillraceError` that is not retryable, because a coordinator that takes no notes must not stop the store.
+   */
   async #tellOthers(
     { streamId, reference, pendingIds }: RefusedPendingIds,
     missing: readonly number[] = [],
@@ -85,7 +109,8 @@ export class SlotGenerationResends {
   }
 
   /**
-   * The error for the publisher's records. It may stem from an earlier slot generation, whose ids they must not pass.
+   * Returns the error for the publisher's records, if it has a conflict. The conflict may stem from an earlier slot
+   * generation: later records must fail too, or their ids would pass the refused ones.
    */
   conflict(streamId: number, reference: string): MillraceError | undefined {
     if (!this.#trackers.hasConflict(streamId, reference)) return undefined;

@@ -1,4 +1,20 @@
-/** Tells whether a directory still continues what a reader has loaded from it: see `docs/internals/wal-readers.md`. */
+/**
+ * Checks that a directory still continues what a reader has loaded from it.
+ *
+ * Open files outlive their directory, and a restore can keep the store's id and numbers its manifest from 1. So each
+ * poll makes these checks, whose cost does not grow with the store. A reader that fails one never reads the files
+ * again.
+ *
+ * - `STORE` has the same inode, birth time and store id, before and after files are opened by name (`holdDirectory`).
+ *   This finds a restore, a copy or another store at the path.
+ * - The number in `CURRENT` has not fallen, and the log's name leads to a file of the same size as the open log. This
+ *   finds a manifest whose files were replaced.
+ * - If the number in `CURRENT` has risen, `CURRENT` has another inode or birth time, or the old log is gone. This finds
+ *   a later snapshot that was copied over the files. It is skipped where files have no birth time.
+ * - The log still has the checksum of the last block that was applied. This finds a manifest that was overwritten.
+ * - Each WAL file still has the last block that was read from it, unless the next pass finds that block's flush
+ *   (`LaneFollower.isReplaced`). This finds an older WAL under the same manifest.
+ */
 import { dirname, join } from 'node:path';
 import { viewOf } from '../../base/bytes.ts';
 import type { Facts } from '../../base/facts.ts';
@@ -9,7 +25,7 @@ import type { LoadedManifest } from '../../coordinator/manifest/manifest.ts';
 import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
 
 export interface FollowedManifest extends LoadedManifest {
-  /** Which file CURRENT was before the manifest was loaded. */
+  /** The identity of the file `CURRENT`, such as its inode and birth time, from just before the manifest was loaded. */
   readonly current: Facts;
 }
 
@@ -33,7 +49,10 @@ export function isReplacement(error: unknown): error is MillraceError {
   return isMillraceError(error, 'ERR_MILLRACE_FOREIGN_FILE') && error.details.reason === 'replaced';
 }
 
-/** `fileNumber`: what CURRENT names now. A writer only appends to a log, or begins one with a higher number. */
+/**
+ * Throws if the manifest's files do not continue `loaded`. `fileNumber` is the number that `CURRENT` has now. A writer
+ * only ever appends to a log, or begins a new log with a higher number.
+ */
 export function checkContinuity(place: ManifestPlace, loaded: FollowedManifest, fileNumber: number): void {
   const isNext = Number.isFinite(fileNumber) && fileNumber > loaded.fileNumber;
   const follows = isNext ? !isOverwritten(place, loaded) : fileNumber >= loaded.fileNumber;
@@ -42,8 +61,9 @@ export function checkContinuity(place: ManifestPlace, loaded: FollowedManifest, 
 }
 
 /**
- * A writer renames a new file to CURRENT, and then removes the old log. An inode alone proves nothing: some mounts
- * derive it from the path.
+ * Whether a copy, and not a writer, has raised the number in `CURRENT`. A writer renames a new file to `CURRENT` and
+ * then removes the old log, whereas a copy overwrites the file and leaves the log. The birth time must match too,
+ * because some mounts derive the inode from the path.
  */
 function isOverwritten(place: ManifestPlace, { current, logHandle }: FollowedManifest): boolean {
   const { inode, birth } = identifyCurrent(place);
@@ -51,14 +71,17 @@ function isOverwritten(place: ManifestPlace, { current, logHandle }: FollowedMan
   return isSameFile && place.fileSystem.statSync(logHandle.path) !== undefined;
 }
 
-/** Blocks are a chain, so the last checksum stands for the whole log and its snapshot. */
+/**
+ * Whether the log still has the last block that was applied. Each block's checksum depends on the one before, so the
+ * last checksum stands for the whole log and its snapshot.
+ */
 function hasLastBlock({ logHandle, replay }: LoadedManifest): boolean {
   const bytes = new Uint8Array(BLOCK_CHECKED_FROM);
   logHandle.readSync(bytes, 0, bytes.length, replay.lastBlock);
   return viewOf(bytes).getBigUint64(BLOCK_FIELD.checksum, true) === replay.end.previous;
 }
 
-/** Whether the log's name leads to another file than the open one. A copy shows once the two differ in size. */
+/** Whether the log's name leads to another file than the open one. That is noticed only once their sizes differ. */
 function hasNamesake({ fileSystem }: ManifestPlace, { logHandle }: LoadedManifest): boolean {
   const size = logHandle.sizeSync();
   return (fileSystem.statSync(logHandle.path)?.size ?? size) !== size && logHandle.sizeSync() === size;

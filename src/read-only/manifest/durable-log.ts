@@ -1,6 +1,7 @@
 /**
- * Tells a reader how much of another process's log is on disk. Only the last block can be in doubt, because each is
- * written after its predecessor's sync. A limit one byte short of the file leaves out exactly that block.
+ * Tells the reader of a store without a WAL how much of the manifest's log is on disk. Only the last block can be in
+ * doubt, because the writer syncs each block before it writes the next. To leave out exactly that block, this file
+ * limits reading to one byte less than the log's size.
  */
 import { messageOf } from '../../base/any-error.ts';
 import type { FileHandle } from '../../base/file-system.ts';
@@ -12,7 +13,10 @@ import type { ManifestPlace } from '../../coordinator/manifest/place.ts';
 
 export class DurableLog {
   readonly #fileSystem: ManifestPlace['fileSystem'];
-  /** The file whose sync has failed at this size. Another sync could succeed without the data. */
+  /**
+   * The log whose sync has failed, and its size then. It is not synced again at that size, because a second sync could
+   * report success although the data was never written.
+   */
   #failed: { readonly path: string; readonly size: number } | undefined;
   #hasWarnedOfRefusal = false;
 
@@ -24,7 +28,8 @@ export class DurableLog {
     const loaded = await this.#loadOrLimit(place);
     if (typeof loaded !== 'number') return loaded;
     return loadManifest(place, 'read', loaded).catch((error: unknown) => {
-      // A writer has recovered and closed the store meanwhile, so its log may not end early.
+      // A writer has recovered and closed the store meanwhile. A closed log that ends early counts as corrupt, so the
+      // whole log is loaded.
       if (isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) return loadManifest(place, 'read');
       throw error;
     });
@@ -36,14 +41,18 @@ export class DurableLog {
     return !(await replay.hasNext(size)) || (await this.#sync(logHandle, size)) ? size : size - 1;
   }
 
-  /** A state cannot take a block back, and the heap may not hold two states. */
+  /**
+   * Loads the manifest. If its last block turns out not to be durable, this returns the limit for a second load
+   * instead, because a state cannot undo a block. The second load is left to the caller, so that the first state can be
+   * garbage collected: the heap may not hold both.
+   */
   async #loadOrLimit(place: ManifestPlace): Promise<LoadedManifest | number> {
     const loaded = await loadManifest(place, 'read');
     const { logHandle, replay } = loaded;
     const size = replay.end.position;
     if (replay.isEndSynced) return loaded;
     if (await this.#sync(logHandle, size)) {
-      // A sync does not report a failure from before its file was opened.
+      // A sync does not report a failure from before this process opened the file, so the disk itself is compared.
       if (!(await isOnlyCached(this.#fileSystem, logHandle, replay.lastBlock, size))) return loaded;
       this.#fail(logHandle, size, 'it is only in the page cache');
     }
@@ -51,14 +60,17 @@ export class DurableLog {
     return size - 1;
   }
 
-  /** False if the disk has failed. A store stays readable for a process that is not allowed to sync it. */
+  /**
+   * Syncs the log, and returns false if the disk has failed. If this process is merely not allowed to sync, it warns
+   * and returns true, so that the store stays readable.
+   */
   async #sync(file: FileHandle, size: number): Promise<boolean> {
     if (this.#failed?.path === file.path && this.#failed.size === size) return false;
     try {
       await syncAsReader(this.#fileSystem, file);
     } catch (error) {
       if (isFailedSync(error)) {
-        // The error may be that of a block which was written during the sync.
+        // The size is measured again, because the error may belong to a block that was written during the sync.
         this.#fail(file, file.sizeSync(), messageOf(error));
         return false;
       }

@@ -1,4 +1,8 @@
-/** Follows the manifest of another process, without writing or truncating anything. */
+/**
+ * Keeps a reader's state in step with the manifest of another process, without writing or truncating anything. Each
+ * poll is one `refresh`. Queries pass through a `StateGate`, which is shut while the state changes, so that no query
+ * sees a change half applied.
+ */
 import { type Clock, systemClock } from '../../base/clock.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { Turns } from '../../base/turns.ts';
@@ -22,24 +26,33 @@ import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { checkSpareHeap, fitsTwice } from '../../coordinator/state/stream-limit.ts';
 
-/** Passes of one refresh. Another follows a flush, or confirms a fault in the WAL. */
+/** The most passes of one poll. A pass is repeated after it has found a flush, or to confirm a fault in the WAL. */
 const PASSES_MAX = 3;
 
-/** Follows the WAL that continues the manifest. It reports its own failures. */
+/**
+ * Follows the WAL, which has the records that the manifest lacks. It keeps errors in reading the WAL and reports them
+ * itself, so they do not fail a poll.
+ */
 export interface LogFollower {
-  /** Reads what the WAL has behind the flushed slot generations, without showing it yet. */
+  /** Reads the WAL's blocks that come after the flushed slot generations, without showing them yet. */
   read(flushed: State['lanes']): Promise<void>;
   readonly applied: (event: StateEvent) => void;
-  /** Shows what was read, as far as it continues `state`. Resolves with whether another pass should follow at once. */
+  /**
+   * Shows the blocks that were read, as far as they continue `state`. Resolves with whether another pass should follow
+   * at once.
+   */
   show(state: State, isReloaded: boolean): Promise<boolean>;
-  /** After a pass that has applied the whole manifest: throws if the files are those of another copy of the store. */
+  /**
+   * Throws if the WAL's files are those of another copy of the store. Call it after a pass has applied the manifest.
+   */
   checkFiles(): void;
   close(): Promise<void>;
 }
 
 /**
- * As `openEmbeddedCoordinator`, for the manifest of another process. A missing one is `ERR_MILLRACE_STORE_NOT_FOUND`.
- * With `isDiskless`, the store has no WAL, so the reader syncs commits before it shows them.
+ * As `openEmbeddedCoordinator`, for the manifest of another process. If there is no manifest, it rejects with
+ * `ERR_MILLRACE_STORE_NOT_FOUND`. With `isDiskless`, the store has no WAL, so the reader syncs commits before it shows
+ * them.
  */
 export async function openFollowingCoordinator(
   options: EmbeddedCoordinatorOptions & { readonly isDiskless?: boolean },
@@ -53,12 +66,17 @@ export async function openFollowingCoordinator(
 export class FollowingLedger implements Ledger {
   readonly #place: ManifestPlace;
   readonly #clock: Clock;
-  /** Of a store without a WAL, whose records are durable only with their commit. */
+  /**
+   * Syncs the manifest's log. Only a store without a WAL has this, because its records are durable only once committed.
+   */
   readonly #durable: DurableLog | undefined;
-  /** Absent while it makes room for its successor, and after that has failed to load. */
+  /** The loaded manifest. It is absent while a newer one is loaded in its place, and after that load has failed. */
   #loaded: FollowedManifest | undefined;
   #loadFailure: unknown;
-  /** Final: whatever the files hold later, offsets and stream ids may mean something else there. */
+  /**
+   * Set once the directory was replaced. It is never cleared: whatever the files hold later, their offsets and stream
+   * ids may mean something else.
+   */
   #replaced: MillraceError | undefined;
   readonly #gate: StateGate = new StateGate();
   #log: LogFollower | undefined;
@@ -86,11 +104,11 @@ export class FollowingLedger implements Ledger {
     }
   }
 
-  /** From now on, refreshes keep `log` in step with the state. Must end before the first of them. */
+  /** Makes every later refresh keep `log` in step with the state. No other refresh may start before this resolves. */
   async followLog(log: LogFollower): Promise<void> {
     this.#log = log;
     await this.#showLog();
-    // It covers a flush since the manifest was loaded, and tells a race from corruption.
+    // This refresh finds any flush since the manifest was loaded, and tells a race with the writer from corruption.
     await this.refresh();
   }
 
@@ -117,7 +135,9 @@ export class FollowingLedger implements Ledger {
     return this.#withState(() => this.#gate.scan(() => this.#ask(query)));
   }
 
-  /** A load may fail for a reason that passes, so a question that finds no state tries another. */
+  /**
+   * Runs a query. If the last load has failed and left no state, it loads again first, as the cause may have passed.
+   */
   async #withState<Answer>(ask: () => Promise<Answer>): Promise<Answer> {
     this.#refuseClosed();
     try {
@@ -161,7 +181,7 @@ export class FollowingLedger implements Ledger {
     this.#loaded = undefined;
   }
 
-  /** Resolves with whether another pass should follow at once. */
+  /** Makes one pass, and resolves with whether another should follow at once. */
   async #follow(): Promise<boolean> {
     const current = await readCurrent(this.#place).finally(this.#place.held?.check);
     this.#checkContinuity(current?.fileNumber ?? Infinity);
@@ -176,14 +196,14 @@ export class FollowingLedger implements Ledger {
     return false;
   }
 
-  /** A method of its own for the same reason as `#logHandle`. */
+  /** This is a separate method so that `#follow`, while it awaits a reload, holds no reference to the old state. */
   #checkContinuity(fileNumber: number): void {
     if (this.#loaded !== undefined) checkContinuity(this.#place, this.#loaded, fileNumber);
   }
 
   async #followWith(log: LogFollower, loaded: FollowedManifest): Promise<boolean> {
     const { state, replay, logHandle } = loaded;
-    // Measured first: a trim must not be seen without the appends that preceded it.
+    // The manifest is measured before the WAL is read, so that no trim is seen without the appends that preceded it.
     const limit = logHandle.sizeSync();
     await log.read(state.lanes);
     this.#place.held?.check();
@@ -199,20 +219,26 @@ export class FollowingLedger implements Ledger {
     return mayHaveMore;
   }
 
-  /** Callers combine an answer with what the log shows, so those who have just got one get a turn to do that. */
+  /**
+   * Makes new queries wait. A caller combines a query's answer with what the WAL's copy shows, so callers that have
+   * just got an answer are given one turn of the event loop to do that before either changes.
+   */
   async #shut(): Promise<void> {
     await this.#gate.shut();
     if (this.#log !== undefined) await new Promise<void>((resolve) => setImmediate(resolve));
   }
 
-  /** For a state that was just loaded, and is not asked yet. */
+  /** Reads and shows the WAL for a state that was just loaded, before any query sees that state. */
   async #showLog(): Promise<void> {
     if (this.#loaded === undefined) return;
     await this.#log?.read(this.#loaded.state.lanes);
     await this.#log?.show(this.#loaded.state, true);
   }
 
-  /** A waiting function keeps its temporary values alive, so `#reload` must not touch the old state itself. */
+  /**
+   * `#reload` reads the handle through this method, because a suspended async function keeps its temporary values
+   * alive. If it touched the old state itself, that could not be garbage collected while the new one loads.
+   */
   #logHandle(): FollowedManifest['logHandle'] | undefined {
     return this.#loaded?.logHandle;
   }
@@ -226,7 +252,7 @@ export class FollowingLedger implements Ledger {
     }
   }
 
-  /** Reads go on with the old state meanwhile. False when the two would exhaust the heap. */
+  /** Loads the new manifest while reads go on with the old state. Returns false if the heap cannot hold both states. */
   async #loadBeside(): Promise<boolean> {
     if (this.#loaded === undefined) return false;
     const { heapBytes } = this.#loaded.state;
@@ -234,7 +260,7 @@ export class FollowingLedger implements Ledger {
     const whileLoading = (): void => (isTight ? checkSpareHeap(heapBytes) : undefined);
     try {
       const loaded = await load({ ...this.#place, whileLoading }, this.#durable);
-      // The state goes on calling as it grows.
+      // The new state keeps calling `whileLoading` as it grows later, when that check must no longer apply.
       isTight = false;
       if (this.#log !== undefined) await this.#shut();
       this.#loaded = loaded;
@@ -249,6 +275,7 @@ export class FollowingLedger implements Ledger {
     }
   }
 
+  /** Drops the old state before it loads the new manifest. Queries wait meanwhile. */
   async #loadInstead(): Promise<void> {
     await this.#shut();
     this.#loaded = undefined;
@@ -285,7 +312,8 @@ async function advance({ replay }: FollowedManifest, limit: number, gate?: State
     await replay.advance(limit, gate);
   } catch (error) {
     if (!isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) throw error;
-    // A block caught half written looks corrupt once its successor is there; by now it is whole, or it is corrupt.
+    // A block that was read while half written looks corrupt if the writer has since added the next block. By now its
+    // write has finished, so a second failure means real corruption.
     await replay.advance(limit, gate);
   }
 }

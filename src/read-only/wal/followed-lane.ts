@@ -1,4 +1,7 @@
-/** The memtable and the consumer offsets of a lane that another process writes. */
+/**
+ * Indexes the frames of a lane that another process writes: its records in a memtable, and its tracking by stream. A
+ * *log position* is a number that locates a frame within all of the lane's slot generations, and rises with each frame.
+ */
 import type { Sliced } from '../../base/slices.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { type FramePlace, Memtable } from '../../memtable/memtable.ts';
@@ -14,13 +17,16 @@ import type { LaneStart } from '../../ring/producer.ts';
 import type { LaneFollower } from './lane-follower.ts';
 import type { FoundBlock } from '../../wal/scan.ts';
 
-/** The block of an atomic batch may fill a slot. */
+/** The most frames that are indexed without a chance to pause. One block of an atomic batch may fill a whole slot. */
 const FRAMES_AT_ONCE = 256;
 
-/** Returns the log start of the frame's stream, or `undefined` if that is deleted. Throws if the frame must wait. */
+/**
+ * Checks a frame before it is indexed. Returns the log start of its stream, or `undefined` if the stream is deleted.
+ * Throws if the frame does not continue what is known of the stream, so that a later pass tries it again.
+ */
 export type Admit = (header: FrameHeader, slotGeneration: number) => number | undefined;
 
-/** Gives every slot generation the length of a slot, because a follower does not see each one end. */
+/** Computes log positions as if every slot generation filled its slot, because a reader may not see where each ends. */
 class SlotPositions extends LogPositions {
   readonly #slotBytes: number;
   readonly #first: number;
@@ -40,7 +46,9 @@ class SlotPositions extends LogPositions {
   }
 }
 
-/** A stream's entries in one slot generation. They are coalesced when they pass `limit`. */
+/**
+ * A stream's tracking entries in one slot generation. When there are more than `limit`, superseded ones are removed.
+ */
 interface Tracked {
   entries: TrackingEntry[];
   limit: number;
@@ -49,14 +57,14 @@ interface Tracked {
 export class FollowedLane {
   readonly blocks: LaneFollower;
   readonly memtable: Memtable;
-  /** Frames before this log position are visible. It never lies inside a batch. */
+  /** Frames before this log position are visible. It never lies inside an atomic batch. */
   durableEnd: number = 0;
   readonly #positions: LogPositions;
-  /** By slot generation, oldest first: the streams that have frames in it. */
+  /** For each slot generation, oldest first, the streams that have frames in it, with their tracking entries. */
   readonly #slotGenerations = new Map<number, Map<number, Tracked | undefined>>();
   /** The tracking of frames that are indexed, but not visible yet. */
   #hidden: [Tracked, TrackingEntry[]][] = [];
-  /** The log position behind the last indexed frame. */
+  /** The log position at which the last indexed frame ends. */
   #indexedEnd = 0;
 
   constructor(blocks: LaneFollower, followed: ConstructorParameters<typeof Memtable>[2]) {
@@ -79,7 +87,7 @@ export class FollowedLane {
     return [...this.#slotGenerations.values()].flatMap((streams) => streams.get(streamId)?.entries ?? []);
   }
 
-  /** Forgets what is in segments now. Returns the streams of each slot generation that it has dropped. */
+  /** Forgets the slot generations that are flushed. Returns, for each of them, the ids of the streams that it held. */
   release(flushed: LaneStart): Iterable<number>[] {
     this.blocks.release(flushed);
     this.memtable.dropThrough(flushed.slotSequence);
@@ -130,7 +138,8 @@ export class FollowedLane {
     }
     streams.set(streamId, tracked);
     if (kind === FRAME_KIND.truncation) {
-      // It takes effect at once, so what precedes it must too. No batch has a truncation.
+      // The memtable applies a truncation at once, so the frames before it must become visible now too. That cannot
+      // show half of an atomic batch, because no batch contains a truncation.
       this.memtable.truncate(streamId, firstOffset, this.#indexedEnd);
       this.#show();
     } else if (header.offsetSpan > 0) {

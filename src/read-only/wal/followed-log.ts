@@ -1,4 +1,13 @@
-/** Keeps a read-only store's copy of the WAL in step with its manifest: see `docs/internals/wal-readers.md`. */
+/**
+ * Keeps a read-only store's copy of the WAL, with all its lanes, in step with the manifest.
+ *
+ * A lane *stops* in a pass when it meets an error, a missing block, or a frame that does not continue its stream. If
+ * the same stop repeats for `PASSES_TO_FAIL` passes, every read throws `failure` until a pass has no stop. Polls and
+ * `open` do not throw it, so that `verify` can still describe the corruption.
+ *
+ * A lane's files are opened again when their folder changes, as after a salvage or a change of *geometry* (the number
+ * and size of the slots).
+ */
 import { dirname } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
 import { inSlices } from '../../base/slices.ts';
@@ -18,14 +27,15 @@ import type { FollowedStreams } from './followed-streams.ts';
 import { walFailure } from './wal-failure.ts';
 
 /**
- * A race with the writer cannot stop that many passes in a row for the same reason. The second finds the block that the
- * first has missed, unless the writer has reused its slot, and then the manifest of the third has the flush.
+ * A race with the writer cannot stop this many passes in a row for the same reason. The first pass may read a slot
+ * before the writer fills it. The second finds the missed block, unless the writer has reused the slot by then. In that
+ * case the slot was flushed, and the third pass finds the flush in the manifest.
  */
 const PASSES_TO_FAIL = 3;
 
 interface Stop {
   readonly error: unknown;
-  /** How many in a row it has stopped. */
+  /** The number of passes in a row that this error has stopped. */
   readonly passes: number;
 }
 
@@ -37,7 +47,10 @@ export class FollowedLog implements LogFollower {
   readonly #lanes = new Map<number, FollowedLane>();
   /** By lane, what the folder looked like when the lane's files were opened. */
   readonly #stamps = new Map<number, string>();
-  /** By lane, the check of its shutdown marker, and the folder and flush that it was made for. */
+  /**
+   * For each lane, `holds` checks that its shutdown marker is still in place. The marker is a file that says that the
+   * lane is fully flushed. `key` names the state of the folder and the last flush for which the check was made.
+   */
   readonly #markers = new Map<number, { readonly key: string; readonly holds: (() => boolean) | undefined }>();
   /** What stopped each lane in this pass, and in the one before. */
   #stops = new Map<number, Stop>();
@@ -52,12 +65,15 @@ export class FollowedLog implements LogFollower {
     this.streams = streams;
   }
 
-  /** Set while a lane cannot be followed to its end. What lies behind may append to any stream, or truncate it. */
+  /**
+   * Set while a lane cannot be followed to its end. It fails reads of all streams, because the unread blocks may append
+   * to any stream or truncate it.
+   */
   get failure(): MillraceError | undefined {
     return this.#failure;
   }
 
-  /** Of the blocks that are in memory. */
+  /** The size of the blocks that are copied into memory. */
   get heldBytes(): number {
     const slots = [...this.#lanes.values()].flatMap(({ blocks }) => blocks.live.slots);
     return slots.reduce((sum, { heldBytes }) => sum + heldBytes, 0);
@@ -91,7 +107,8 @@ export class FollowedLog implements LogFollower {
   };
 
   async show(state: State, isReloaded: boolean): Promise<boolean> {
-    // All lanes at once, and before anything else: what memory still shows is older than the manifest.
+    // Flushed slot generations are released first, in all lanes without a pause, because their frames are older than
+    // what the manifest now says.
     const released = [...this.#lanes].flatMap(([number, lane]) => {
       const flushed = state.lanes.get(number) ?? NOTHING_FLUSHED;
       return flushed.slotSequence > lane.blocks.flushed.slotSequence ? [lane.release(flushed)] : [];
@@ -120,14 +137,14 @@ export class FollowedLog implements LogFollower {
     for (const { blocks } of this.#lanes.values()) await blocks.close();
   }
 
-  /** `undefined` while the lane has nothing to read. */
+  /** Returns the lane, which it creates if needed, or `undefined` while the lane has nothing to read. */
   #laneOf(number: number, flushed: LaneStart, stamp: string): FollowedLane | undefined {
     const place = { ...this.#place, lane: number };
     let lane = this.#lanes.get(number);
     if (lane !== undefined && this.#stamps.get(number) !== stamp) {
       const geometry = existingGeometry(place.fileSystem, place.directory, number);
       if (geometry !== undefined && !sameGeometry(geometry, lane.blocks.live.geometry)) {
-        // The writer has flushed the old files. Their copy stays until the manifest says so.
+        // The writer flushed the old files before it replaced them. Their copy stays until the manifest has that flush.
         if (lane.blocks.holdsBlocks) return undefined;
         this.#lanes.delete(number);
         lane = undefined;

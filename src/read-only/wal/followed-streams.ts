@@ -1,4 +1,10 @@
-/** What a read-only store knows of its streams beyond the manifest: their lanes, ends and truncations. */
+/**
+ * What a read-only store knows of its streams beyond the manifest: their lanes, ends and truncations.
+ *
+ * A read in progress (a *cursor*) learns of a truncation from its frame, as it does in the writer. If the frame was
+ * flushed before the reader indexed it, the truncation is *missed*: only the stream's epoch in the manifest shows it.
+ * For streams that are being read, `findMissedTruncation` then searches the segments for its offset.
+ */
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { type Sliced, Slicer, visit } from '../../base/slices.ts';
 import type { Timers } from '../../base/timers.ts';
@@ -26,7 +32,7 @@ const FLUSHED_STREAM_WORK = 0.5;
 /** A stream with unflushed frames, which all lie in one lane. */
 interface Held {
   readonly lane: FollowedLane;
-  /** That of its last frame. */
+  /** The slot generation of the stream's last frame. */
   slotGeneration: number;
   nextOffset: number;
 }
@@ -37,9 +43,11 @@ export class FollowedStreams {
   readonly truncations: Truncations = new Truncations();
   readonly #sources: MissedTruncationSources;
   readonly #held = new Map<number, Held>();
-  /** Of the streams that were ever truncated. */
+  /** The epoch of each stream that was ever truncated. */
   readonly #epochs = new Map<number, number>();
-  /** Streams that may have a cursor, which needs their truncations even after the flush. */
+  /**
+   * The streams that may have a cursor. Their truncations are kept even after the flush, because the cursor needs them.
+   */
   readonly #inUse = new Set<number>();
 
   constructor(followers: Followers, sources: MissedTruncationSources) {
@@ -69,13 +77,17 @@ export class FollowedStreams {
     this.#forgetTruncations(streamId);
   }
 
-  /** A slot generation with frames of these streams was dropped. */
+  /**
+   * Called when a flushed slot generation with frames of these streams was released. Forgets the streams that have no
+   * later frames in memory.
+   */
   flushed(streamIds: Iterable<number>, state: State): Sliced<void> {
     return visit(streamIds, FLUSHED_STREAM_WORK, (streamId) => {
       const held = this.#held.get(streamId);
       if (held === undefined || held.slotGeneration > held.lane.blocks.flushed.slotSequence) return;
       const { nextOffset = Infinity, epoch = 0 } = state.streams.get(streamId) ?? {};
-      // A recovery has lost records that were shown here, and their offsets will be used again.
+      // If the flushed stream ends before the records that were shown here, the writer's recovery has lost them. Their
+      // offsets will be used again, so cursors are told as of a truncation.
       if (nextOffset < held.nextOffset && epoch === this.epochOf(streamId))
         this.#truncate(streamId, { nextOffset, epoch });
       this.#held.delete(streamId);
@@ -83,7 +95,7 @@ export class FollowedStreams {
     });
   }
 
-  /** Takes over the manifest's deletions, trims and truncations of the `changed` streams, or else of all. */
+  /** Applies the manifest's deletions, trims and truncations to the `changed` streams, or to all if that is absent. */
   async takeOver(state: State, changed: Iterable<number> | undefined): Promise<void> {
     const slicer = new Slicer();
     for (const streamId of changed ?? this.#all(state)) {
@@ -101,7 +113,10 @@ export class FollowedStreams {
     this.followers.wakeAll();
   }
 
-  /** Shows the lane's new blocks. Throws at a frame that does not fit `state`, which is usually just too old for it. */
+  /**
+   * Shows the lane's new blocks. Throws at a frame that does not fit `state`, which usually means only that the frame
+   * is newer than the state.
+   */
   *index(lane: FollowedLane, state: State): Sliced<void> {
     try {
       yield* lane.index((header, slotGeneration) => this.#admit(lane, state, header, slotGeneration));
@@ -128,7 +143,7 @@ export class FollowedStreams {
     return logStartOf(row);
   }
 
-  /** The stream's truncation was flushed before this process had indexed its frame. */
+  /** Handles a truncation that was flushed before this process had indexed its frame. */
   async #missedTruncation(state: State, row: StreamRow): Promise<void> {
     const { streamId, epoch } = row;
     if (this.#inUse.has(streamId)) {
@@ -156,7 +171,8 @@ export class FollowedStreams {
 
   #forgetTruncations(streamId: number): void {
     if (this.#inUse.has(streamId) || this.#held.has(streamId)) return;
-    // A feed's reader may have a lookup under way that predates their flush.
+    // A feed's reader may be looking up records with what it learned before these truncations were flushed. Noting the
+    // stream again tells it of them, although they are dropped here.
     if (this.truncations.since(streamId, Infinity).count > 0) this.removals.truncations.note(streamId);
     this.truncations.drop(streamId);
   }
@@ -168,8 +184,9 @@ export class FollowedStreams {
 }
 
 /**
- * The streams of a read-only store with a WAL: what the manifest has, and what the writer's WAL adds to it. `committed`
- * answers everything that concerns writing.
+ * Builds the `StreamTail` of a read-only store with a WAL, which tells each stream where it ends and reads its
+ * unflushed records. It adds what `streams` has read from the WAL to `committed`, the tail that knows only the
+ * manifest. All methods that concern writing stay those of `committed`.
  */
 export function followedTail(committed: StreamTail, streams: FollowedStreams): StreamTail {
   const inMemory = tailInMemory((streamId) => streams.laneOf(streamId), streams.truncations);
@@ -200,8 +217,11 @@ interface MissedTruncationSources {
 }
 
 /**
- * Finds in the segments where a stream was truncated, since the manifest keeps only the highest epoch of each run: the
- * first offset with a later epoch than `epoch`, or the stream's end. Where records are unreadable, a lower one.
+ * Finds the offset at which a stream was truncated: the first offset whose record has a later epoch than `epoch`, or
+ * else the stream's end. The manifest keeps only the highest epoch of each run, so this bisects the run in its segment.
+ *
+ * If records are compacted away or cannot be read in time, it returns a lower offset. A read may then fail needlessly
+ * with `ERR_MILLRACE_STREAM_TRUNCATED`, but it never continues over replaced records.
  */
 async function findMissedTruncation(
   { segments, timers }: MissedTruncationSources,

@@ -1,4 +1,15 @@
-/** Hands out the blocks of another process's lane in log order, as far as no crash can take them back. */
+/**
+ * Hands out the blocks of another process's lane in log order, as far as no crash can take them back.
+ *
+ * A later write proves that a block is durable, but nothing on disk proves it of the last write. The writer could
+ * publish its durable position, but that would cost a second write for each commit. So the reader syncs the files
+ * itself. Recovery accepts every valid block that continues the log, so a block that was read and then synced stays.
+ * After a failed sync, the reader leaves the lane alone, and reads fail, until that slot generation is flushed.
+ *
+ * On Linux, a reader that has the file open also gets the error of the writer's failed sync, and so leaves that write
+ * out. A reader that opens the file later relies on direct I/O: WAL writes bypass the page cache, and in a directory
+ * without a WAL, `DurableLog` compares the last commit with the disk.
+ */
 import { join } from 'node:path';
 import { bytesEqual, PAGE_BYTES, viewOf } from '../../base/bytes.ts';
 import type { FileHandle } from '../../base/file-system.ts';
@@ -24,14 +35,19 @@ export class LaneFollower {
   #due: number;
   /** The slot generation of the last block that was handed out. */
   #entered = -1;
-  /** Of each file, the last block that was read before a successful sync. */
+  /** For each file, the last block that was read before a successful sync. */
   readonly #synced = new Map<LiveSlot, FoundBlock>();
-  /** A second sync could succeed without the data, so the lane is not read until this slot generation is flushed. */
+  /**
+   * The slot generation whose sync has failed. The lane is not read until that is flushed, because a second sync could
+   * report success although the data was never written.
+   */
   #failed: { readonly slotGeneration: number; readonly error: unknown } | undefined;
   #isScanned = false;
-  /** Of each file that ends at an invalid block, its time of modification at the last look behind that. */
+  /** For each file that is stuck at an invalid block, its modification time when the rest of it was last searched. */
   readonly #lookedAt = new Map<LiveSlot, number | undefined>();
-  /** The highest slot generation that this pass found overwritten, and the pass before. */
+  /**
+   * The highest slot generation whose blocks were found overwritten in their file: in this pass, and in the one before.
+   */
   #overwritten: [number, number] = [-1, -1];
 
   /** Throws when no file of the lane can be read. */
@@ -51,12 +67,18 @@ export class LaneFollower {
     return this.live.slots.some(({ slotGeneration }) => slotGeneration > this.#flushed.slotSequence);
   }
 
-  /** Whether blocks that were read have left their file, and a manifest that was read after that lacks their flush. */
+  /**
+   * Whether blocks that were read here have vanished from their file, although a manifest that was read afterwards does
+   * not have their flush. No writer does that, so the files were replaced by those of another copy of the store.
+   */
   get isReplaced(): boolean {
     return Math.min(...this.#overwritten) > this.#flushed.slotSequence;
   }
 
-  /** Reads what was written since, and syncs it: the writer may be ahead of its own sync, or was killed before it. */
+  /**
+   * Reads the new blocks and syncs their files. The writer may not have synced them yet, or may have been killed before
+   * it could.
+   */
   async read(): Promise<void> {
     const { slotSequence: flushed } = this.#flushed;
     this.live.spares.polled();
@@ -87,12 +109,15 @@ export class LaneFollower {
         this.#synced.set(copy, last);
       }
     } finally {
-      // There, open files would keep a writer from replacing them.
+      // On Windows, open files would keep a writer from replacing them.
       if (systemPlatform.pinsOpenFiles) await this.live.close();
     }
   }
 
-  /** The same block until `pass` is called. Its frames stay in memory until `release` covers its slot generation. */
+  /**
+   * Returns the next durable block, and the same one again until `pass` is called. Its frames stay in memory until
+   * `release` covers its slot generation.
+   */
   next(): FoundBlock | undefined {
     const slot = this.#current();
     if (slot === undefined || this.#rewinds(slot)) return undefined;
@@ -106,7 +131,10 @@ export class LaneFollower {
     this.#due += 1;
   }
 
-  /** The log is in segments up to there, which may be beyond what was read or, after a loss, before it. */
+  /**
+   * Notes that the lane is flushed up to `flushed`, and releases the copies up to there. That point may lie beyond the
+   * blocks that were read, or before them if the writer's recovery has lost some.
+   */
   release(flushed: LaneStart): void {
     this.#flushed = flushed;
     if (this.#entered <= flushed.slotSequence) this.#due = flushed.blockSequence + 1;
@@ -120,13 +148,16 @@ export class LaneFollower {
     return image;
   }
 
-  /** Frees the copy too. No `read` may be under way. */
+  /** Closes the files and frees the copy. No `read` may be under way. */
   async close(): Promise<void> {
     this.live.free();
     await this.live.close();
   }
 
-  /** Where there is no next block: says so if a later write shows that there was one. */
+  /**
+   * Called when `next` has no block. Describes the problem if a later write proves that a block is missing, or if the
+   * writer has lost a block that was handed out. Returns `undefined` at the true end of the log.
+   */
   gap(): string | undefined {
     const { slotSequence } = this.#flushed;
     const current = this.#current();
@@ -141,7 +172,10 @@ export class LaneFollower {
     return join(this.#place.directory, slotFileName(this.live.lane, slotIndexOf(this.live.geometry, slotGeneration)));
   }
 
-  /** Only a later write tells a corrupt block from a torn one, so an unchanged file is not searched again. */
+  /**
+   * Searches the rest of a file that is stuck at an invalid block. Only a later write tells a corrupt block from a torn
+   * one, so a file that has not changed is not searched again.
+   */
   async #lookBehind(file: FileHandle, copy: LiveSlot): Promise<void> {
     const { slotSequence: flushed } = this.#flushed;
     const modifiedAt = this.#place.fileSystem.statSync(file.path)?.modifiedAt;
@@ -150,7 +184,10 @@ export class LaneFollower {
     this.#lookedAt.set(copy, modifiedAt);
   }
 
-  /** As in recovery, a younger slot generation replaces the blocks of older ones from its first sequence on. */
+  /**
+   * Returns the slot that should hold the next block: the newest unflushed one that begins at or before it. As in
+   * recovery, a newer slot generation replaces the blocks of older ones from its first sequence number on.
+   */
   #current(): LiveSlot | undefined {
     let current: LiveSlot | undefined;
     for (const [index, slot] of this.live.slots.entries()) {
@@ -161,12 +198,17 @@ export class LaneFollower {
     return current;
   }
 
-  /** Whether a new slot generation repeats sequences: a recovery did not find blocks that were handed out here. */
+  /**
+   * Whether a new slot generation repeats sequence numbers that were handed out. That happens when the writer's
+   * recovery did not find those blocks.
+   */
   #rewinds(slot: LiveSlot): boolean {
     return slot.slotGeneration !== this.#entered && slot.chain[0]?.blockSequence !== this.#due;
   }
 
-  /** A foreign or truncated file would look like the end of the log. */
+  /**
+   * Throws unless the file is whole and belongs to this slot of this store. Otherwise it would look like the log's end.
+   */
   #checkHeader(file: FileHandle, slotIndex: number): void {
     const page = new Uint8Array(PAGE_BYTES);
     file.readSync(page, 0, PAGE_BYTES, 0);

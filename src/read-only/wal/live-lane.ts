@@ -1,4 +1,4 @@
-/** A private copy of a lane's log, which follows the files while their writer may go on. */
+/** A copy in memory of a lane's WAL files, which can be read and updated while the writer keeps writing them. */
 import { join } from 'node:path';
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import type { FileHandle } from '../../base/file-system.ts';
@@ -50,8 +50,8 @@ export class LiveLane {
   #ring: SharedArrayBuffer | undefined;
 
   /**
-   * Throws when no file of the lane can be read. `memory`: the copy lies in a ring, which can be recovered and flushed,
-   * or each slot has memory of its own, which can be freed.
+   * Throws when no file of the lane can be read. With `memory` set to `'ring'`, the slots are copied into one ring,
+   * which a backup can recover and flush. With `'slots'`, each slot has a buffer of its own, which can be freed.
    */
   constructor(place: LanePlace, memory: 'ring' | 'slots' = 'ring') {
     const { fileSystem, directory, lane } = place;
@@ -69,12 +69,12 @@ export class LiveLane {
     });
   }
 
-  /** Takes memory only where files are read into it. */
+  /** The ring for the copy. The system gives it physical memory only where files are read into it. */
   get ring(): SharedArrayBuffer {
     return (this.#ring ??= new SharedArrayBuffer(ringBytes(this.geometry, false)));
   }
 
-  /** Opens the files that are not open, until `close`. The copy outlasts that. */
+  /** Opens the files that are not open yet. They stay open until `close`, and the copy stays valid after that. */
   async open(): Promise<readonly OpenSlot[]> {
     const { fileSystem, directory, lane } = this.#place;
     for (const copy of this.slots.slice(this.#opened.length)) {
@@ -84,18 +84,22 @@ export class LiveLane {
     return this.#opened;
   }
 
-  /** Opens the files. `scans`: they are read whole, which shows corruption behind the end of the log. */
+  /**
+   * Opens the files. With `scans`, it also reads each file that is in use to its end, which finds valid blocks that
+   * follow a corrupt one.
+   */
   async load(flushed: LaneStart, scans: boolean): Promise<void> {
     const files = await this.open();
     if (!scans) return;
     for (const { file, copy } of files) await copy.load(file, flushed.slotSequence);
-    // The file that would continue the log looks erased or flushed also if its first block is corrupt.
+    // The next file in turn may look erased or flushed only because the header of its first block is corrupt. So it is
+    // loaded again without trusting that header.
     const last = Math.max(flushed.slotSequence, ...this.slots.map(({ slotGeneration }) => slotGeneration));
     const { file, copy } = files[slotIndexOf(this.geometry, last + 1)] as OpenSlot;
     if (copy.blocks.length === 0) await copy.load(file, flushed.slotSequence, false);
   }
 
-  /** For each file, what reads its new blocks and returns whether there were any. */
+  /** Returns a function for each file, which reads the file's new blocks and returns whether there were any. */
   readers(flushed: LaneStart): (() => Sliced<boolean>)[] {
     return this.#opened.map(
       ({ file, copy }) =>
@@ -104,7 +108,10 @@ export class LiveLane {
     );
   }
 
-  /** Recovers the copy up to `nextBlock`, once. Throws what opening the store would. */
+  /**
+   * Runs the WAL's recovery on the copied blocks before `nextBlock`. It may be called only once, and throws the errors
+   * that opening the store would throw.
+   */
   async recover(
     flushed: LaneStart,
     stored: RecoveryInput['stored'],
@@ -119,8 +126,9 @@ export class LiveLane {
   }
 
   /**
-   * Instead of `load` and `recover`: lists all files and blocks that recovery would refuse, and visits the frames of
-   * the intact blocks in log order. It frees the copy, which must be one in `slots`.
+   * An alternative to `load` and `recover`, for inspection. It lists all files and blocks that recovery would refuse,
+   * and visits the frames of the intact blocks in log order. It frees the copy, so the lane must have been created with
+   * `'slots'`.
    */
   async examine(
     flushed: LaneStart,
@@ -174,7 +182,7 @@ export class LiveLane {
     }
   }
 
-  /** Frees the copy, which must be one in `slots`. */
+  /** Frees the copy. The lane must have been created with `'slots'`. */
   free(): void {
     for (const copy of this.slots) copy.release(Infinity, this.spares);
     this.spares.clear();

@@ -1,4 +1,16 @@
-/** Copies a slot file into memory while its writer may go on. Needs only read access, and takes no lock. */
+/**
+ * Copies a slot's file into memory while the writer may still write it. It needs only read access, and takes no lock.
+ *
+ * The copy is the *image*. The *chain* is the series of valid blocks from the start of the file, and *strays* are valid
+ * blocks after a gap in it. The image has every block uncompressed, at the position that it had in the writer's ring.
+ * One *write* of the writer may store several blocks. In the file, each follows directly on the one before, so
+ * compressed blocks may lie earlier than in the image. The next write begins at its position in the ring again.
+ *
+ * A poll reads only as far as the first invalid block. If the chain stays stuck there, the reader searches the rest of
+ * the file for a later write. The writer begins a write only after the one before is durable, so that proves the block
+ * corrupt and not torn. A block without a readable header looks like the end of the log to a running reader, until the
+ * writer begins the next file or flushes.
+ */
 import { viewOf } from '../../base/bytes.ts';
 import type { FileHandle } from '../../base/file-system.ts';
 import { inSlices, type Sliced } from '../../base/slices.ts';
@@ -31,21 +43,24 @@ export class LiveSlot {
   readonly #allocate: () => Uint8Array;
   #image: Image | undefined;
   readonly #identity: ScanIdentity;
-  /** Of one slot generation, from its start and without a gap. They lie uncompressed in the image. */
+  /** The blocks of one slot generation, from its start and without a gap. */
   #chain: FoundBlock[] = [];
   /** Where the chain ends in the image, and where the next write begins in the file. */
   #end = FIRST_BLOCK_POSITION;
-  /** Where it ends in the file: earlier after a compressed block, whose write may go on there. */
+  /**
+   * Where the chain ends in the file. After a compressed block this is before `#end`, and the next block of the same
+   * write may begin here.
+   */
   #storedEnd = FIRST_BLOCK_POSITION;
   /** Where the chain's last block begins in the file, and its checksum there. */
   #last: { readonly position: number; readonly checksum: bigint } | undefined;
-  /** Blocks behind a gap. Unless the writer fills it, they show a torn write or corruption. */
+  /** The valid blocks after a gap. Unless the writer fills the gap, they show a torn write or corruption. */
   #strays: FoundBlock[] = [];
   /** How many calls of `advance` in a row have found nothing but an invalid block of the current slot generation. */
   #stalls = 0;
   #hasMetInvalid = false;
 
-  /** `allocate` gives the memory of a slot, when there is something to read. */
+  /** `allocate` returns the buffer for the image. It is called only once there is something to read. */
   constructor(allocate: () => Uint8Array, identity: ScanIdentity) {
     this.#allocate = allocate;
     this.#identity = identity;
@@ -56,14 +71,14 @@ export class LiveSlot {
     return this.#image;
   }
 
-  /** Of the chain. */
+  /** The size of the chain in the image. */
   get heldBytes(): number {
     return this.#end - FIRST_BLOCK_POSITION;
   }
 
   /**
-   * Gives up the copy, unless its chain is of a later slot generation than `flushedSlotGeneration`. Strays are known
-   * without it.
+   * Hands the image to `spares`, unless its chain is of a later slot generation than `flushedSlotGeneration`. The list
+   * of strays stays, because it does not need the image.
    */
   release(flushedSlotGeneration: number, spares: SpareCopies): void {
     if (this.#image === undefined || this.slotGeneration > flushedSlotGeneration) return;
@@ -82,17 +97,20 @@ export class LiveSlot {
     return this.#chain;
   }
 
-  /** That of the chain; -1 without one. */
+  /** The slot generation of the chain, or -1 if the chain is empty. */
   get slotGeneration(): number {
     return this.#chain[0]?.slotSequence ?? -1;
   }
 
-  /** Whether the chain ends at an invalid block for longer than a write takes. */
+  /** Whether the chain has ended at an invalid block in two calls of `advance` in a row, longer than a write takes. */
   get isStuck(): boolean {
     return this.#stalls > 1;
   }
 
-  /** Whether an unflushed block here is of a later write than block `missing`, which therefore was not merely torn. */
+  /**
+   * Whether this file has an unflushed block from a later write than the block with the sequence `missing`. If so, the
+   * missing block was once durable, and is not merely torn.
+   */
   showsWritten(missing: number, flushedSlotGeneration: number): boolean {
     const isLater = (block: FoundBlock | undefined): boolean =>
       block !== undefined && block.slotSequence > flushedSlotGeneration && block.blockSequence > missing;
@@ -100,14 +118,15 @@ export class LiveSlot {
     return isLater(this.#chain[0]) || (isLater(stray) && (stray?.writeStart ?? 0) > this.#end);
   }
 
-  /** Whether the file no longer has the end of the chain. A writer overwrites it only after its flush. */
+  /** Whether the file no longer has the chain's last block. A writer overwrites that block only after it is flushed. */
   isOverwritten(file: FileHandle): boolean {
     return this.#last !== undefined && headerAt(file, this.#last.position)?.checksum !== this.#last.checksum;
   }
 
   /**
-   * Reads the whole file unless it is erased or flushed: slot generations up to `flushedSlotGeneration`, here and in
-   * `advance`. Without `trustsHeader`, only an intact first block can show that.
+   * Reads the whole file, unless its first block's header shows that it is erased or flushed. Here and in `advance`,
+   * the slot generations up to `flushedSlotGeneration` are flushed. If `trustsHeader` is false, the file is skipped
+   * only if that block's checksum is valid too.
    */
   async load(file: FileHandle, flushedSlotGeneration: number, trustsHeader: boolean = true): Promise<void> {
     const slotGeneration = headerAt(file, FIRST_BLOCK_POSITION)?.slotSequence;
@@ -127,7 +146,7 @@ export class LiveSlot {
     );
   }
 
-  /** Finds the blocks behind a gap, as `scan` does, but in other memory, because the chain is in use. */
+  /** Finds the strays as `scan` does, but in a spare buffer, because reads are using the image. */
   async lookBehind(file: FileHandle, flushedSlotGeneration: number, spares: SpareCopies): Promise<void> {
     const probe = new LiveSlot(() => spares.take(), this.#identity);
     await probe.scan(file, flushedSlotGeneration).finally(() => probe.release(Infinity, spares));
@@ -135,8 +154,9 @@ export class LiveSlot {
   }
 
   /**
-   * Reads the blocks that were written since. Returns whether there were any. `keeps`: the chain is in use, so a file
-   * that was reused is not read until `flushedSlotGeneration` covers the chain.
+   * Adds the blocks that were written since the last call to the chain, and returns whether there were any. `keeps`
+   * says that reads are using the chain. A file that the writer has reused is then not read until the chain's slot
+   * generation is flushed.
    */
   *advance(file: FileHandle, flushedSlotGeneration: number, keeps = false): Sliced<boolean> {
     const stalls = this.#stalls;
@@ -179,11 +199,12 @@ export class LiveSlot {
     const header = headerAt(file, position);
     const length = BLOCK_HEADER_BYTES + (header?.payloadBytes ?? Infinity);
     if (header?.slotSequence !== slotGeneration || position + length > image.length) return undefined;
-    // A compressed block may be stored where the image has the frames of its predecessors.
+    // After compression, a block's position in the file may lie where the image has the frames of earlier blocks. The
+    // read overwrites those bytes, so they are saved here and put back afterwards.
     const covered = image.slice(position, Math.min(position + length, this.#end));
     try {
       if (file.readSync(image, position, length, position) < length) return undefined;
-      // Not that of `header`, which may have been read in the middle of the write.
+      // The checksum is read again from the image, because `header` may have been read in the middle of the write.
       const { checksum } = readBlockHeader(viewOf(image), position);
       const block = blockAt(image, position, this.#identity);
       this.#hasMetInvalid ||= block === undefined;
@@ -209,7 +230,7 @@ function beginsIntact(file: FileHandle): boolean {
   return xxh64(block.subarray(BLOCK_CHECKED_FROM), seed) === header.checksum;
 }
 
-/** Not verified: the checksum is at the end of a longer read. */
+/** Reads the block header at `position` without verifying it, because the checksum covers the whole block. */
 function headerAt(file: FileHandle, position: number): ReturnType<typeof readBlockHeader> | undefined {
   if (file.readSync(HEADER.fill(0), 0, HEADER.length, position) < HEADER.length) return undefined;
   const header = readBlockHeader(viewOf(HEADER), 0);

@@ -1,18 +1,22 @@
 /**
- * The memory of the slots that a reader copies. While a writer fills slot after slot, the copy of a flushed one serves
- * the next. V8 would start a full collection for every second copy that is allocated, even if the others are freed.
+ * Recycles the buffers into which a reader copies slots. While the writer fills slot after slot, the buffer of a
+ * flushed slot generation is reused for the next. Allocating a buffer each time would make V8 start a full garbage
+ * collection for every second one, even if the others are freed.
  */
 import { releaseMemory } from '../../base/release-memory.ts';
 import { MIB } from '../../limits/limits.ts';
 
-/** A second of polls. */
+/** A spare buffer is freed after this many polls without use, which is about a second. */
 export const IDLE_POLLS_MAX = 10;
-/** The copy of a smaller slot generation is freed: a light load must not keep the pages of an earlier burst. */
+/**
+ * A buffer is freed instead of kept if its last slot generation used fewer bytes than this. Otherwise a light load
+ * would hold on to the memory that an earlier burst has touched.
+ */
 const USED_BYTES_MIN: number = MIB;
 
 export class SpareCopies {
   readonly #slotBytes: number;
-  /** The longest unused first. */
+  /** The spare buffers, longest unused first. */
   readonly #spares: { readonly bytes: Uint8Array; readonly keptAt: number }[] = [];
   #polls = 0;
 
@@ -20,12 +24,14 @@ export class SpareCopies {
     this.#slotBytes = slotBytes;
   }
 
-  /** It may hold blocks of flushed slot generations. */
+  /**
+   * Returns a buffer for one slot. A reused buffer is not cleared, so it may hold blocks of flushed slot generations.
+   */
   take(): Uint8Array {
     return this.#spares.pop()?.bytes ?? new Uint8Array(this.#slotBytes);
   }
 
-  /** `usedBytes`: of its last slot generation. */
+  /** Takes back a buffer, of which its last slot generation has used `usedBytes`. */
   giveBack(bytes: Uint8Array, usedBytes: number): void {
     if (usedBytes < USED_BYTES_MIN) releaseMemory(bytes);
     else this.#spares.push({ bytes, keptAt: this.#polls });

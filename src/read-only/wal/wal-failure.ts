@@ -1,4 +1,4 @@
-/** The error of a process that cannot read another's WAL to its end. */
+/** Builds the error for a process that cannot read another process's WAL to its end. */
 import { messageOf } from '../../base/any-error.ts';
 import { isSystemError } from '../../base/system-error.ts';
 import { asAccessDenied } from '../../errors/access-denied.ts';
@@ -6,7 +6,7 @@ import { ADVICE } from '../../errors/advice.ts';
 import type { ErrorCode } from '../../errors/codes.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 
-/** A cause that is neither coded nor the system's describes corruption. */
+/** A `MillraceError` is returned as it is. A missing file, or a cause without any error code, counts as corruption. */
 export function walFailure(directory: string, cause: unknown): MillraceError {
   const coded = isMillraceError(cause) ? cause : asAccessDenied(cause);
   if (coded !== undefined) return coded;
