@@ -20,7 +20,8 @@ export function runCompressor(
   const timeout = state.mode === 'auto' ? IDLE_TIMEOUT : Infinity;
   try {
     for (let lastWork = clock.monotonic(); clock.monotonic() - lastWork < timeout;) {
-      const [seen, ownSeen] = [doorbell.read(), ownBell.read()];
+      const seen = doorbell.read();
+      const ownSeen = ownBell.read();
       for (let lane = receive(); lane !== undefined; lane = receive()) compressor.add(lane);
       if (compressor.step()) {
         doorbell.ring();

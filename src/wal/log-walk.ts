@@ -8,6 +8,10 @@ import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { BLOCK_TABLE, type BlockFacts, decide, LOG_ENDS } from './recovery-table.ts';
 import type { FoundBlock } from './scan.ts';
 
+/** Rough costs in microseconds, by which sliced work decides when to let the event loop run. */
+export const LIST_ITEM_WORK = 0.25;
+const DECISION_WORK = 2;
+
 /** The blocks found of one slot generation, by position. */
 export interface SlotGeneration {
   readonly slotSequence: number;
@@ -74,10 +78,10 @@ export function* walkLog(slotGenerations: readonly SlotGeneration[], firstBlock:
   for (const [index, slotGeneration] of slotGenerations.entries()) {
     const next = slotGenerations[index + 1];
     const byPosition = new Map<number, FoundBlock>();
-    yield* visit(slotGeneration.blocks, 0.25, (block) => byPosition.set(block.position, block));
+    yield* visit(slotGeneration.blocks, LIST_ITEM_WORK, (block) => byPosition.set(block.position, block));
     let position = FIRST_BLOCK_POSITION;
     for (;;) {
-      yield 2;
+      yield DECISION_WORK;
       const here = byPosition.get(position);
       const row = decide(
         BLOCK_TABLE,

@@ -19,10 +19,10 @@ import { FRAME_KIND } from '../record/frame-format.ts';
 import { type FrameHeader, walkFrames } from '../record/frame-reader.ts';
 import { expandInPlace, MALFORMED } from './expand.ts';
 import { copyLastWrite, type LastWrite } from './last-write.ts';
-import { type Corruption, slotGenerationsOf, type LogWalk, walkLog } from './log-walk.ts';
-import { RecoveredFrames } from './recovered-frames.ts';
+import { type Corruption, LIST_ITEM_WORK, type LogWalk, slotGenerationsOf, walkLog } from './log-walk.ts';
+import { type RecoveredFrame, RecoveredFrames } from './recovered-frames.ts';
 import { decide, FILE_TABLE, type FileFacts } from './recovery-table.ts';
-import { type LostRange, type LostTruncation, Salvage, type SalvagedFrame } from './salvage.ts';
+import { type LostRange, type LostTruncation, Salvage } from './salvage.ts';
 import { findBlocksSliced, type FoundBlock } from './scan.ts';
 import { type LanePlace, slotFileName } from './slot-files.ts';
 import { readUnflushed } from './sparse-read.ts';
@@ -208,11 +208,7 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const found = await inSlices(findBlocksSliced(bytes, identity, noteTorn, undefined, words.touchedBytes(slotIndex)));
   const blocks = found.filter(({ slotSequence }) => isHere(slotSequence));
   if (blocks.some(({ version }) => version > BLOCK_VERSION_MAX)) throw fileError(path, 'F4', 'too-new');
-  return {
-    blocks,
-    torn: [...torn].filter(isHere),
-    usable,
-  };
+  return { blocks, torn: [...torn].filter(isHere), usable };
 }
 
 /** The lane writes the header page from the ring when it opens the file. */
@@ -376,19 +372,19 @@ function substituteFor(
   { streamId, firstOffset, epoch }: FrameHeader,
   expected: number,
   expectedEpoch: number,
-): SalvagedFrame | undefined {
+): RecoveredFrame | undefined {
   if (firstOffset > expected) return salvage.cover(streamId, expected, firstOffset, expectedEpoch);
   return epoch > expectedEpoch ? salvage.rewind(streamId, firstOffset, epoch) : undefined;
 }
 
 function* sealedSlots(walk: LogWalk, covered: readonly SealedSlot[]): Sliced<SealedSlot[]> {
-  const ends = yield* mapped(walk.blocks, 0.25, (block) => ({
+  const ends = yield* mapped(walk.blocks, LIST_ITEM_WORK, (block) => ({
     slotSequence: block.slotSequence,
     endPosition: block.position + blockBytes(block.payloadBytes),
     lastBlock: block.blockSequence,
   }));
   const slots = new Map<number, SealedSlot>();
-  yield* visit([...ends, ...covered], 0.25, (end) => {
+  yield* visit([...ends, ...covered], LIST_ITEM_WORK, (end) => {
     const slot = slots.get(end.slotSequence);
     if (slot === undefined || slot.endPosition < end.endPosition) slots.set(end.slotSequence, end);
   });
@@ -462,13 +458,8 @@ export function fileError(
     });
   }
   if (decision === 'foreign') {
-    return new MillraceError(
-      'ERR_MILLRACE_FOREIGN_FILE',
-      `${path}: belongs to another store: replace it with this store's file`,
-      {
-        details,
-      },
-    );
+    const message = `${path}: belongs to another store: replace it with this store's file`;
+    return new MillraceError('ERR_MILLRACE_FOREIGN_FILE', message, { details });
   }
   return new MillraceError('ERR_MILLRACE_WAL_CORRUPT', `${path}: missing or corrupt (${label}): ${SALVAGE_ADVICE}`, {
     details,
@@ -476,13 +467,6 @@ export function fileError(
 }
 
 function readFailure(path: string, error: unknown): MillraceError {
-  const reason = messageOf(error);
-  return new MillraceError(
-    'ERR_MILLRACE_READ_FAILED',
-    `${path}: ${reason}: check the disk and the file's permissions`,
-    {
-      details: { file: path },
-      cause: error,
-    },
-  );
+  const message = `${path}: ${messageOf(error)}: check the disk and the file's permissions`;
+  return new MillraceError('ERR_MILLRACE_READ_FAILED', message, { details: { file: path }, cause: error });
 }

@@ -12,6 +12,7 @@ import { FRAME_BYTES_MIN, FRAME_KIND, type FrameKind } from '../record/frame-for
 import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
 import { finishFrame, FrameMemory } from '../record/frame-writer.ts';
 import type { Corruption } from './log-walk.ts';
+import type { RecoveredFrame } from './recovered-frames.ts';
 import type { FoundBlock } from './scan.ts';
 
 /** What a frame says that a salvage writes. */
@@ -50,13 +51,6 @@ interface Region {
   readonly start: number;
   readonly end: number;
   position: number;
-}
-
-/** A frame that a salvage wrote, as recovery hands it on. */
-export interface SalvagedFrame {
-  readonly header: FrameHeader;
-  readonly slotSequence: number;
-  readonly at: number;
 }
 
 export class Salvage {
@@ -98,7 +92,7 @@ export class Salvage {
    * places could hold. A lower epoch would make the flush come too late where nothing else of the stream is in the
    * slot generation.
    */
-  cover(streamId: number, from: number, to: number, epoch: number): SalvagedFrame | undefined {
+  cover(streamId: number, from: number, to: number, epoch: number): RecoveredFrame | undefined {
     const offsetSpan = to - from;
     const frame = this.#place({ streamId, firstOffset: from, offsetSpan, epoch, kind: FRAME_KIND.lost });
     if (frame !== undefined) this.lost.push({ streamId, firstOffset: from, nextOffset: to });
@@ -106,14 +100,14 @@ export class Salvage {
   }
 
   /** Lets a stream go on at `nextOffset`, below its end, under a higher epoch; `undefined` when there is no room. */
-  rewind(streamId: number, nextOffset: number, epoch: number): SalvagedFrame | undefined {
+  rewind(streamId: number, nextOffset: number, epoch: number): RecoveredFrame | undefined {
     const kind = FRAME_KIND.truncation;
     const frame = this.#place({ streamId, firstOffset: nextOffset, offsetSpan: 0, epoch, kind });
     if (frame !== undefined) this.lostTruncations.push({ streamId, nextOffset });
     return frame;
   }
 
-  #place(substitute: Substitute): SalvagedFrame | undefined {
+  #place(substitute: Substitute): RecoveredFrame | undefined {
     const candidates = this.#regions.slice(this.#passed.get(substitute.streamId) ?? 0);
     // The filler behind the last lost frame needs a header too.
     const region = candidates.find(({ position, end }) => position + 2 * FRAME_BYTES_MIN <= end);

@@ -17,6 +17,9 @@ import {
 import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { rawBytesOf, readPieces } from './compressed-block.ts';
 
+/** Roughly the microseconds that the scan spends on a page without a valid block. */
+const EMPTY_PAGE_WORK = 0.25;
+
 /** A block whose checksum holds and whose header names the place it lies at. */
 export interface FoundBlock {
   /** Of the format; a newer one is found too, since its checksum is made the same way. */
@@ -93,7 +96,7 @@ export function* findBlocksSliced(
       const claimed = torn === undefined ? NaN : claimedSlotGeneration(bytes, position, identity);
       if (!Number.isNaN(claimed)) torn?.(claimed);
       position += PAGE_BYTES;
-      yield 0.25;
+      yield EMPTY_PAGE_WORK;
     } else {
       found.push(block);
       position += blockBytes((block.stored ?? block).payloadBytes);

@@ -26,7 +26,9 @@ export async function readUnflushed(
   flushedSlotGeneration: number,
 ): Promise<SparseRead> {
   let aside: Uint8Array | undefined;
-  let [position, neededBytes, touchedBytes] = [0, 0, 0];
+  let position = 0;
+  let neededBytes = 0;
+  let touchedBytes = 0;
   while (position < image.length) {
     const place = image.subarray(position, position + WINDOW_BYTES);
     // The log is likely to go on where it ends with a window.

@@ -5,18 +5,20 @@
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { isShortage, shortageError } from '../base/descriptors.ts';
-import type { FileSystem } from '../base/file-system.ts';
-import { NodeFileSystem } from '../base/node-file-system.ts';
-import { loadChecksum } from '../codec/checksum.ts';
-import { serializeError } from '../errors/millrace-error.ts';
-import { Doorbell } from '../ring/doorbell.ts';
-import { makeChange } from './delegated-changes.ts';
-import type { LaneErasure } from './eraser.ts';
-import type { CompressorLink } from './handover.ts';
-import type { WalReply, WalRequest, WalWorkerData } from './messages.ts';
-import { type LaneAssignment, WalWriter } from './writer.ts';
 import { Fence } from '../base/fence.ts';
 import { fencedFileSystem } from '../base/fenced-file-system.ts';
+import { changeFileSync } from '../base/file-changes.ts';
+import type { FileSystem } from '../base/file-system.ts';
+import { NodeFileHandle, NodeFileSystem } from '../base/node-file-system.ts';
+import { systemPlatform } from '../base/platform.ts';
+import { writeWholeSync } from '../base/whole-file.ts';
+import { loadChecksum } from '../codec/checksum.ts';
+import { isMillraceError, serializeError } from '../errors/millrace-error.ts';
+import { Doorbell } from '../ring/doorbell.ts';
+import type { LaneErasure } from './eraser.ts';
+import type { CompressorLink } from './handover.ts';
+import type { ChangeReply, ChangeRequest, WalReply, WalRequest, WalWorkerData } from './messages.ts';
+import { type LaneAssignment, WalWriter } from './writer.ts';
 
 /** How long the worker sleeps at most before it looks for messages. */
 const SLEEP_MAX = 1_000;
@@ -176,4 +178,23 @@ export async function runWal(
     else service.stop();
   }
   return isStopped;
+}
+
+/** Never throws: whoever asked decides what a failure stops. */
+function makeChange(fileSystem: FileSystem, { change, fence: expected }: ChangeRequest): ChangeReply {
+  const fence = new Fence(expected);
+  try {
+    if (change.type === 'commit') {
+      const file = new NodeFileHandle(change.path, change.descriptor, { access: 'write' }, systemPlatform);
+      fence.check();
+      writeWholeSync(file, change.bytes, change.position);
+      file.syncSync();
+      fence.check();
+    } else changeFileSync(fencedFileSystem(fileSystem, fence), change);
+    return { type: 'changed' };
+  } catch (error) {
+    if (isMillraceError(error)) return { type: 'changed', error: serializeError(error, error.code) };
+    const { message, code, errno, syscall, path } = error as Required<NodeJS.ErrnoException>;
+    return { type: 'changed', systemError: { message, code, errno, syscall, path } };
+  }
 }

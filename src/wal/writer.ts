@@ -22,12 +22,12 @@ import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '
 import type { BlockPlace } from '../ring/handover-words.ts';
 import { LaneWords, NOT_ENDED } from '../ring/lane-words.ts';
 import type { LaneStart } from '../ring/producer.ts';
-import { StreamAccount } from './account.ts';
 import { followSlot } from './block-cursor.ts';
 import { CommitTime } from './commit-time.ts';
 import { type FileRange, type LaneErasure, SlotEraser, type WrittenLane } from './eraser.ts';
 import { GrowingFile } from './growing-file.ts';
 import { type CompressorLink, Handover } from './handover.ts';
+import { OffsetCheck } from './offset-check.ts';
 import { ParkedWatch } from './parked-watch.ts';
 import { slotFileName, type SlotWriteHandle } from './slot-files.ts';
 import type { FenceData } from '../base/fence.ts';
@@ -85,7 +85,7 @@ class LaneWriter implements WrittenLane {
   /** Shared memory is filled element by element: wide ones are faster. */
   readonly #quads: Float64Array;
   readonly #checksum: RangeChecksum;
-  readonly #account: StreamAccount;
+  readonly #offsets: OffsetCheck;
   readonly #eraser: SlotEraser;
   readonly #files: GrowingFile[] = [];
   /** By slot index: the slot generation last written since the lane was added, and what it takes of the file. */
@@ -94,7 +94,7 @@ class LaneWriter implements WrittenLane {
   /** The first block that is not written. */
   #next: BlockPlace;
 
-  constructor(assignment: LaneAssignment, target: WalTarget, account: StreamAccount, eraser: SlotEraser) {
+  constructor(assignment: LaneAssignment, target: WalTarget, offsets: OffsetCheck, eraser: SlotEraser) {
     this.#assignment = assignment;
     this.#target = target;
     this.#words = new LaneWords(assignment.ring);
@@ -103,7 +103,7 @@ class LaneWriter implements WrittenLane {
     this.#view = new DataView(assignment.ring);
     this.#quads = new Float64Array(assignment.ring);
     this.#checksum = checksumOfRanges(this.#bytes, assignment.memory);
-    this.#account = account;
+    this.#offsets = offsets;
     this.#eraser = eraser;
     const { ring, geometry, start } = assignment;
     this.#handover = Handover.of(ring, geometry, target.compressor);
@@ -226,7 +226,7 @@ class LaneWriter implements WrittenLane {
       if (position > writeStart && position + bytes - writeStart > WRITE_BYTES_MAX) break;
       if ((this.#handover?.compressed(slotSequence, block) ?? base + position) !== from + length) break;
       const payload = base + position + BLOCK_HEADER_BYTES;
-      this.#account.accept(this.#view, payload, payload + payloadBytes);
+      this.#offsets.accept(this.#view, payload, payload + payloadBytes);
       if (first !== undefined) placeBlock(this.#view, from + length, writeStart + length);
       length += this.#seal(from + length, writeStart, writeStart + length);
       position += bytes;
@@ -280,7 +280,7 @@ export class WalWriter {
   readonly #commitTime = new CommitTime();
   readonly #eraser: SlotEraser;
   /** One for all lanes: a stream may move from lane to lane, and goes on where it ended. */
-  #account: StreamAccount | undefined;
+  #offsets: OffsetCheck | undefined;
   /** What a step threw: every later step throws the same, and no file is touched again. */
   #failure: { readonly error: unknown } | undefined;
 
@@ -291,8 +291,8 @@ export class WalWriter {
   }
 
   addLane(assignment: LaneAssignment): LaneWriter {
-    this.#account ??= new StreamAccount(assignment.nextOffsets);
-    const lane = new LaneWriter(assignment, this.#target, this.#account, this.#eraser);
+    this.#offsets ??= new OffsetCheck(assignment.nextOffsets);
+    const lane = new LaneWriter(assignment, this.#target, this.#offsets, this.#eraser);
     this.#lanes.push(lane);
     try {
       lane.open();

@@ -54,7 +54,7 @@ export const WAL_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'gap in a stream not noticed by the log',
-    file: 'src/wal/account.ts',
+    file: 'src/wal/offset-check.ts',
     source: `if (firstOffset !== expected && !rewinds) throw gap(streamId, expected, firstOffset);`,
     replacement: 'void rewinds;',
     breaks: 'nothing is acknowledged behind a record that was lost on its way to the disk',

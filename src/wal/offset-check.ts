@@ -7,7 +7,7 @@ import { readUint64 } from '../base/bytes.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_FIELD, FRAME_KIND } from '../record/frame-format.ts';
 
-export class StreamAccount {
+export class OffsetCheck {
   /** Next offset by stream id; a stream never seen starts at 0. */
   #next: Float64Array;
 
