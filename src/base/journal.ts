@@ -1,8 +1,16 @@
 /**
- * Asks a file system whether it still has its journal. ext4 answers a sync with success when another one waited for the
- * same transaction before, and the disk refused it: what both wrote is gone after the next mount. The question is a
- * change of nothing, of the owner to the one that it has, which needs no right to the file. ext4 notices at the first
- * one, which it answers with success, and refuses the second. See docs/internals/decisions/wal.md.
+ * Asks a file system, after a sync, whether it still has its journal. When two threads wait for an ext4 transaction
+ * that fails, one `fdatasync` can still report success. The store would then take a lost manifest commit for durable,
+ * and reuse a WAL slot that is still needed.
+ *
+ * The question is two `fchown` calls that change nothing, and so need no right to the file. The first makes ext4 notice
+ * that its journal was aborted, and the second then fails. Direct writes to the WAL only overwrite, so they need no
+ * journal and skip the check. A folder outside the store skips it too, because the store must never risk changing that
+ * folder's owner. The next sync inside the store checks the same journal.
+ *
+ * The check lengthens a sync by half. `npm run test:kill -- --power ext4 --probe --kills 200` reproduces false
+ * successes without the engine. On failing ext4 disks, it lost 80 files in 164 runs without the check, 66 in 172 with
+ * one call, and none in 170 with two.
  */
 import { fchown, fchownSync } from 'node:fs';
 import { promisify } from 'node:util';

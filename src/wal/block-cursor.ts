@@ -4,7 +4,8 @@ import type { BlockPlace } from '../ring/handover-words.ts';
 import { type LaneWords, NOT_ENDED } from '../ring/lane-words.ts';
 
 /**
- * Where a closed block lies that follows the one which ends at `next`: in the next slot generation if that ended there.
+ * Returns the place of a closed block. `next` is where the previous block ended. If its slot generation also ended
+ * there, the block lies at the start of the next slot generation instead.
  */
 export function followSlot(words: LaneWords, geometry: RingGeometry, next: BlockPlace): BlockPlace {
   const { block, slotSequence, position } = next;

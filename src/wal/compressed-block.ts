@@ -1,12 +1,12 @@
 /**
- * A compressed block: version 2 or 4 of a block, whose payload is pieces of whole frames, each compressed by itself so
- * that the flush can store it as a chunk. See `docs/internals/formats/wal.md`.
+ * The payload of a compressed block (block version 2 or 4) is a sequence of pieces. Each piece holds whole frames and
+ * is compressed by itself, so that the flush can store it as a chunk. It begins with this header:
  *
  * ```
  *   0 raw bytes u32      of the piece's frames
- *   4 stored bytes u32   of one LZ4 block; equal to the raw bytes where they are stored as they are
- *   8 first frame u32    where its first and its last frame lay in the slot when they were appended
- *  12 last frame u32
+ *   4 stored bytes u32   of one LZ4 block; equal to the raw bytes if the frames are not compressed
+ *   8 first frame u32    the position that the piece's first frame has in the slot, uncompressed
+ *  12 last frame u32     the same for its last frame
  * ```
  */
 import { alignUp, viewOf } from '../base/bytes.ts';
@@ -30,7 +30,7 @@ export interface PieceHeader {
 }
 
 export interface Piece extends PieceHeader {
-  /** Where its stored bytes begin. */
+  /** The index in the view at which the piece's stored bytes begin, after its header. */
   readonly at: number;
 }
 
@@ -46,7 +46,10 @@ export function writePieceHeader(view: DataView, at: number, piece: PieceHeader)
   view.setUint32(at + LAST_FRAME, piece.lastFrame, true);
 }
 
-/** The pieces of the block at `block`, whose payload lies in `view`; `undefined` unless they fill it exactly. */
+/**
+ * Lists the pieces of the block at index `block` of `view`. Returns `undefined` if a piece's header is invalid, or if
+ * the pieces do not fill the payload exactly.
+ */
 export function readPieces(view: DataView, block: number): Piece[] | undefined {
   const end = block + BLOCK_HEADER_BYTES + payloadBytesAt(view, block);
   const pieces: Piece[] = [];
@@ -68,8 +71,8 @@ export function rawBytesOf(pieces: readonly Piece[]): number {
 }
 
 /**
- * Writes the frames of the compressed `block`, which begins with its header, to `target`. Returns false when they are
- * malformed or do not fill it exactly.
+ * Decompresses the frames of `block`, which begins with the block header, into `target`. Returns false if the pieces
+ * are malformed, or if their frames do not fill `target` exactly.
  */
 export function expandPieces(block: Uint8Array, target: Uint8Array): boolean {
   const pieces = readPieces(viewOf(block), 0);

@@ -1,40 +1,58 @@
 /**
- * When the blocks of a lane are compressed before they are written: under a backlog, on a slow disk, while they shrink.
- * `docs/internals/threads.md` has the rule. Pure.
+ * Decides when a lane's blocks are compressed before they are written: while there is a backlog, the disk is slow and
+ * the data shrinks. The compressor then prepares the next write while the WAL worker waits for the previous one. With 1
+ * KiB JSON records and 4,096 appends in flight, that gives 1.46 times the rate for the same CPU time, and takes 25 MiB.
+ *
+ * The disk is compared with two fixed speeds. If the flush *reuses* the compressed pieces as chunks, compression only
+ * moves work to another thread, and pays until the disk outruns that thread. If the flush has to *repeat* the
+ * compression, it costs CPU time, and pays only on a much slower disk.
+ *
+ * These designs were rejected:
+ *
+ * - Timing the compressor and the disk's idle share starts late and gives up early on busy processors.
+ * - Trying compression under every backlog costs the 25 MiB and some throughput on fast disks and with many streams.
+ * - Compressing in the flush pool makes every acknowledgement wait for a thread that may be busy with a flush.
  */
 import { GIB, KIB, MIB } from '../limits/limits.ts';
 
-/** So much waits for the disk in a backlog. */
+/** A lane has a backlog when this many bytes of closed blocks wait to be written. */
 export const BACKLOG_BYTES: number = 768 * KIB;
-/** The queue is shallow again after so many writes in a row with less than this waiting. */
+/** Compression ends after `SHALLOW_WRITES` writes in a row that each found fewer than `SHALLOW_BYTES` waiting. */
 const SHALLOW_BYTES: number = 256 * KIB;
 const SHALLOW_WRITES = 8;
-/** The disk's speed is that of the best of its latest samples: a flush or a busy processor only slows a write. */
+/** The disk's speed is the best of this many recent samples, since a flush or a busy processor only slows writes. */
 const SAMPLES = 4;
-/** Compression that the flush repeats would make a busy moment worse, so it looks further back. */
+/**
+ * More samples count if the flush would repeat the compression. A brief slowdown must not start that extra work, which
+ * would make a busy moment worse.
+ */
 const SAMPLES_REPEATED = 32;
+/** A sample times consecutive large writes until they add up to this size. */
 const SAMPLE_BYTES: number = 4 * MIB;
 /** A disk is slow below these MB/s: the first if the flush reuses most of the compressed bytes, else the second. */
 const SLOW_REUSED = 1_000;
 const SLOW_REPEATED = 150;
-/** After so many bytes in a row that did not shrink, compression pauses for `PAUSE_BYTES`. */
+/**
+ * After this many bytes in a row were written uncompressed although compression was on, the data counts as
+ * incompressible. Compression then pauses for the next `PAUSE_BYTES`.
+ */
 const UNSHRUNK_BYTES_MAX: number = 4 * MIB;
 const PAUSE_BYTES: number = GIB;
 
 export interface TimedWrite {
   readonly bytes: number;
-  /** Of its blocks when they are not compressed. */
+  /** The size that the written blocks have uncompressed. */
   readonly rawBytes: number;
   readonly isCompressed: boolean;
-  /** Milliseconds that it took. */
+  /** The duration of the write and its sync, in milliseconds. */
   readonly busy: number;
 }
 
 export class CompressionPolicy {
   #sample = { bytes: 0, busy: 0 };
-  /** In MB/s, oldest first. */
+  /** The speeds of the recent samples in MB/s, oldest first. */
   #speeds: number[] = [];
-  /** Decided once in each sample. */
+  /** Whether the disk is slow. `wouldBegin` caches its verdict here until the next sample is complete. */
   #isSlow: boolean | undefined;
   #shallowWrites = 0;
   #unshrunkBytes = 0;
@@ -55,8 +73,9 @@ export class CompressionPolicy {
   }
 
   /**
-   * Whether compression begins. `waiting`: bytes that are closed and not written. `reusedShare`: how much of them the
-   * flush would not compress again, which takes a pass over their frames.
+   * Whether compression should begin. `waiting` is the size of the closed blocks that are not written yet.
+   * `reusedShare` returns the share of them that the flush would reuse, and is called only if needed, because it walks
+   * their frames.
    */
   wouldBegin(waiting: number, reusedShare: () => number): boolean {
     if (waiting < BACKLOG_BYTES || this.#pauseBytes > 0 || this.#speeds.length < SAMPLES) return false;
@@ -70,7 +89,7 @@ export class CompressionPolicy {
     this.#shallowWrites = 0;
   }
 
-  /** Whether compression ends. Asked once before each write while it lasts. */
+  /** Whether compression should end. While it is on, the caller asks exactly once before each write. */
   ends(waiting: number, reusedShare: () => number): boolean {
     this.#shallowWrites = waiting < SHALLOW_BYTES ? this.#shallowWrites + 1 : 0;
     if (this.#unshrunkBytes >= UNSHRUNK_BYTES_MAX) this.#pauseBytes = PAUSE_BYTES;

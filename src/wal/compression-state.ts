@@ -24,9 +24,12 @@ export interface WalCompressionStats {
 /** Plain data that survives `postMessage`. */
 export interface CompressionState {
   readonly mode: WalCompression;
-  /** Written by the WAL worker. */
+  /** The figures behind `WalCompressionStats`, in shared memory. Only the WAL worker writes them. */
   readonly counters: BigInt64Array;
-  /** Wakes the compressor while it has no lane, when it does not listen to producers. */
+  /**
+   * The compressor's own doorbell. While no lane is handed over to it, the compressor sleeps on this one, so that
+   * appends do not wake it.
+   */
   readonly bell: SharedArrayBuffer;
 }
 
@@ -36,7 +39,10 @@ const RAW_BYTES = 2;
 const STORED_BYTES = 3;
 const COUNTERS = 4;
 
-/** Areas and a compressor would take limited address space that a flush cannot do without. */
+/**
+ * Whether a store may compress its WAL at all. Under a limit on the process's address space, `auto` does not, because
+ * the areas and the compressor thread would take space that flushes need.
+ */
 export function mayCompress(mode: WalCompression): boolean {
   return mode === 'always' || (mode === 'auto' && limitedAddressSpace() === undefined);
 }
@@ -46,7 +52,7 @@ export function newCompressionState(mode: WalCompression): CompressionState {
   return { mode, counters, bell: allocateDoorbell() };
 }
 
-/** Counts a write; `storedBytes` only of one that was compressed. */
+/** Counts a write for the statistics. The caller passes `storedBytes` only if the write was compressed. */
 export function countWrite(
   { counters }: CompressionState,
   blocks: number,

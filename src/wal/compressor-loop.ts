@@ -1,13 +1,13 @@
-/** The life of the compressor thread: compress what is handed over, else sleep, and end after a long idle time. */
+/** The loop of the compressor thread, which compresses the blocks of the lanes that are handed over, or else sleeps. */
 import type { Clock } from '../base/clock.ts';
 import { Doorbell } from '../ring/doorbell.ts';
 import { type CompressedLane, Compressor } from './compressor.ts';
 import type { CompressorWorkerData } from './messages.ts';
 
-/** As for pool workers. */
+/** In the mode `auto`, the thread ends after this many idle milliseconds, as the workers of the pools do. */
 const IDLE_TIMEOUT = 30_000;
 
-/** `receive` gives the next lane that was added, if there is one. */
+/** Runs the loop. `receive` returns the next lane that the store has sent to this thread, if one is waiting. */
 export function runCompressor(
   data: CompressorWorkerData,
   receive: () => CompressedLane | undefined,

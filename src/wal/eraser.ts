@@ -1,6 +1,15 @@
 /**
- * Overwrites what recovery no longer needs of the slot files with zeros. It runs in steps between the WAL writer's
- * commits, on the same thread, so the two never write at once. See `docs/internals/formats/wal.md`.
+ * Overwrites with zeros the parts of the slot files that recovery no longer needs, so that removed records are gone by
+ * their deletion deadline. The WAL worker erases in steps between its commits, so erasure needs no lock. No file
+ * records what is erased, so the first erasure after each opening reads all slot files to find what is left.
+ * `src/deletion/wal` decides when to erase.
+ *
+ * These designs were rejected:
+ *
+ * - Erasing each slot before it is reused doubles the writes of steady ingest.
+ * - Erasing single records invalidates the checksums of their blocks.
+ * - Punching holes or replacing files makes later commits wait for the file system's journal, and can fail on a full
+ *   disk.
  */
 import { join } from 'node:path';
 import { assert } from '../base/assert.ts';
@@ -16,15 +25,18 @@ import { FIRST_BLOCK_POSITION, type RingGeometry, slotIndexOf } from '../ring/ge
 import type { LaneIdentity, LaneStart } from '../ring/producer.ts';
 import { slotFileName, type SlotWriteHandle } from './slot-files.ts';
 
-/** A commit waits for at most one step. */
+/** One step erases at most this much, which bounds how long a commit waits for the eraser. */
 const STEP_BYTES: number = MIB;
 
 /** A lane to erase: plain data that survives `postMessage`. */
 export interface LaneErasure extends LaneIdentity {
   readonly geometry: RingGeometry;
-  /** The last slot generation whose flush is committed; -1 and -1 when there is none. */
+  /** The last slot generation that the coordinator has as flushed, and its last block. Both are -1 if none is. */
   readonly flushed: LaneStart;
-  /** Zeros that are read may be in the page cache only, where a failed sync has left them. Default false. */
+  /**
+   * Whether to overwrite even the pages that already read as zeros. That is necessary after an unclean stop, because a
+   * failed sync may have left those zeros only in the page cache. Default false.
+   */
   readonly rewrites?: boolean;
 }
 
@@ -34,10 +46,13 @@ export interface FileRange {
   to: number;
 }
 
-/** A lane that the WAL writer serves. Any other lane is fully flushed. */
+/** What the eraser needs of a lane that the WAL writer serves. Lanes that it does not serve are fully flushed. */
 export interface WrittenLane {
   handleOf(slotIndex: number): SlotWriteHandle;
-  /** What recovery needs of the slot file, in order. Compressed writes leave older bytes between these ranges. */
+  /**
+   * The ranges of the slot file that recovery still needs, in order. Compressed writes leave gaps with older bytes
+   * between them, which the eraser overwrites too.
+   */
   needed(slotIndex: number, flushed: LaneStart): readonly FileRange[];
 }
 
@@ -47,14 +62,14 @@ interface Buffers {
   readonly page: Uint8Array;
 }
 
-/** Shared by all stores of a thread: no step leaves anything in them for the next. */
+/** All stores of a thread share these buffers, which is safe because no step depends on what an earlier step read. */
 let buffers: Buffers | undefined;
 
 export class SlotEraser {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   readonly #writerOf: (lane: number) => WrittenLane | undefined;
-  /** By path, the position from which a file is all zeros. Unknown until its first erasure. */
+  /** By path, the position from which a file is all zeros. A file has no entry until its first erasure. */
   readonly #zeroFrom = new Map<string, number>();
 
   constructor(fileSystem: FileSystem, directory: string, writerOf: (lane: number) => WrittenLane | undefined) {
@@ -63,12 +78,12 @@ export class SlotEraser {
     this.#writerOf = writerOf;
   }
 
-  /** The file was written up to `end`. */
+  /** Notes that the file was written up to `end`, so that it can be all zeros only from there on. */
   wrote(path: string, end: number): void {
     if (end > (this.#zeroFrom.get(path) ?? Infinity)) this.#zeroFrom.set(path, end);
   }
 
-  /** Each step is durable when it yields. Throws a coded error. */
+  /** Erases the lanes, and yields after each step once that step is durable. Throws a coded error. */
   *erase(lanes: readonly LaneErasure[]): Generator<void, void> {
     for (const lane of lanes) {
       const { geometry, flushed } = lane;
@@ -84,7 +99,10 @@ export class SlotEraser {
     }
   }
 
-  /** Goes from the end of the file towards the writer, so what that overwrites meanwhile is not written twice. */
+  /**
+   * Erases a file backwards, from its end down to position `least`. The WAL writer moves forwards meanwhile, so the
+   * eraser wastes no zeros on the pages that the writer is about to overwrite anyway.
+   */
   *#eraseSlot(lane: LaneErasure, slotIndex: number, least: number): Generator<void, void> {
     const path = this.#pathOf(lane, slotIndex);
     for (let done = Infinity; ;) {
@@ -100,7 +118,10 @@ export class SlotEraser {
     }
   }
 
-  /** Erasure never extends a file. Only zeros lie in a part of a page that interrupted growth has left. */
+  /**
+   * Returns the end of the file's last whole page, since erasure must not extend a file. A partial page after that
+   * comes from interrupted growth, and holds only zeros.
+   */
   #pagesEnd(path: string, { slotBytes }: RingGeometry): number {
     const size = Math.min(this.#fileSystem.statSync(path)?.size ?? slotBytes, slotBytes);
     return size - (size % PAGE_BYTES);
@@ -121,7 +142,8 @@ export class SlotEraser {
     const path = this.#pathOf(lane, slotIndex);
     const served = this.#writerOf(lane.lane)?.handleOf(slotIndex);
     try {
-      // An idle lane may be served by the next step: closing a second handle then would end the fence's watch.
+      // Open an idle lane's file only for this step. The writer may open it before the next step, and closing a second
+      // handle then would stop the check that the file has not been moved or deleted.
       const file = served?.file ?? this.#fileSystem.openSync(path, { access: 'write' });
       try {
         if (lane.rewrites !== true && holds(file, position, content)) return;
@@ -141,7 +163,7 @@ function overlaps(ranges: readonly FileRange[], from: number, to: number): boole
   return false;
 }
 
-/** The last range below `limit` that is not `needed`. */
+/** Returns the last range below `limit` that overlaps none of the `needed` ranges. */
 function unusedBelow(needed: readonly FileRange[], limit: number): FileRange {
   const index = needed.findLastIndex(({ from }) => from < limit);
   const last = needed[index];
@@ -150,8 +172,9 @@ function unusedBelow(needed: readonly FileRange[], limit: number): FileRange {
 }
 
 /**
- * A page with an empty block that follows the last flushed one. Recovery ignores it, unless the manifest is older than
- * that flush: then it finds the log beginning too late, as it would have from the erased blocks.
+ * Builds the *witness*: a page with an empty block that has the last flushed slot sequence and the next block sequence.
+ * Recovery normally ignores it as flushed. But if somebody restores a manifest from before that flush, recovery finds a
+ * later block than it expects, and refuses to open. Without the witness, the erased WAL would just look empty.
  */
 function witnessOf({ lane, storeId, flushed }: LaneErasure): Uint8Array {
   const { page } = buffersOf();
@@ -169,7 +192,7 @@ function holds(file: FileHandle, position: number, content: Uint8Array): boolean
   try {
     return file.readSync(found, 0, found.length, position) === found.length && Buffer.compare(found, content) === 0;
   } catch {
-    // Nothing here is needed, and a write may repair a bad sector.
+    // Recovery does not need these bytes, so report them as different. Overwriting them may repair a bad sector.
     return false;
   }
 }

@@ -16,7 +16,10 @@ import type { FoundBlock, ScanIdentity } from './scan.ts';
 
 export const MALFORMED = 'malformed compressed block';
 
-/** Visits the frames of a block in the image of its file, with their positions in the slot. Throws a coded error. */
+/**
+ * Visits the frames of a block in the image of its file, and decompresses a copy if necessary. `visit` gets the
+ * position that each frame has in the slot when it is uncompressed. Throws a coded error if the block is malformed.
+ */
 export function walkBlock(
   image: Uint8Array,
   block: FoundBlock,
@@ -34,9 +37,9 @@ export function walkBlock(
 }
 
 /**
- * Replaces a compressed block in the image of its file by the uncompressed one. That overwrites the stored blocks
- * behind it, so the last one comes first. `seals`: the image may be written to a file. Returns false when the block
- * cannot be decompressed.
+ * Replaces a compressed block in the image of its file by the uncompressed block. That may overwrite later compressed
+ * blocks, so the caller must expand the last block first. With `seals`, the block also gets zeroed padding and a valid
+ * checksum, so that the image can be written to a file. Returns false if the block cannot be decompressed.
  */
 export function expandInPlace(image: Uint8Array, block: FoundBlock, identity: ScanIdentity, seals: boolean): boolean {
   const { position, payloadBytes, stored, slotSequence, blockSequence } = block;

@@ -1,6 +1,7 @@
 /**
- * The WAL worker's side of compression for one lane: hands it to the compressor and takes it back as the policy says,
- * and finds the blocks that came back compressed. It compresses nothing itself.
+ * The WAL worker's side of compression for one lane. When the policy says so, it *hands the lane over* to the
+ * compressor thread. The worker then writes only blocks that the compressor has *passed on*, compressed or not, until
+ * it takes the lane back.
  */
 import { BLOCK_HEADER_BYTES, blockBytes, blockSequenceAt, payloadBytesAt } from '../ring/block-format.ts';
 import { CompressedAreas } from '../ring/compressed-areas.ts';
@@ -13,9 +14,9 @@ import { planPieces, reusedBytesOf } from './piece-plan.ts';
 /** How the WAL writer reaches the compressor. */
 export interface CompressorLink {
   readonly state: CompressionState;
-  /** A lane would be handed over, but no compressor runs. */
+  /** Asks the store to start the compressor thread, because a lane should be handed over and none is running. */
   start(): void;
-  /** A lane was handed over. */
+  /** Wakes the compressor after a lane was handed over. */
   wake(): void;
 }
 
@@ -25,17 +26,21 @@ export class Handover {
   readonly #view: DataView;
   readonly #words: HandoverWords;
   readonly #areas: CompressedAreas;
-  /** `undefined`: every block is compressed. */
+  /** `undefined` in the mode `always`, in which the lane is handed over whenever the compressor runs. */
   readonly #policy: CompressionPolicy | undefined;
-  /** `returning`: the compressor may still be at a block. */
+  /**
+   * The lane is `returning` when the worker has asked for it back, but the compressor may still be working on a block.
+   */
   #state: 'own' | 'handed' | 'returning' = 'own';
   /** One past the last block that the compressor has passed on. */
   #passed = 0;
   #stopped = false;
-  /** In the area of that slot generation, the first block that is not written yet. */
+  /** Where `compressed` resumes its search: the ring index of a block in the area of this slot generation. */
   #cursor = { slotSequence: -1, at: 0 };
 
-  /** `undefined` where the lane is never compressed. */
+  /**
+   * Returns `undefined` for a lane that is never compressed, because there is no compressor or the ring has no areas.
+   */
   static of(ring: SharedArrayBuffer, geometry: RingGeometry, link?: CompressorLink): Handover | undefined {
     const areas = new CompressedAreas(ring, geometry);
     return link === undefined || areas.count === 0 ? undefined : new Handover(ring, geometry, areas, link);
@@ -56,8 +61,9 @@ export class Handover {
   }
 
   /**
-   * One past the last block that may be written now, of those from `next` to `closed`. `end`: of the slot generation of
-   * `next`, as far as it is known.
+   * Hands the lane over or takes it back if that is due, and returns one past the last block that may be written now.
+   * `next` is the first unwritten block, and `closed` is one past the last closed block. `end` is the position at which
+   * the slot generation of `next` ends, or the slot's size if it has not ended yet.
    */
   writable(next: BlockPlace, closed: number, end: number): number {
     if (this.#state === 'own') return this.#handOver(next, closed, end) ?? closed;
@@ -75,7 +81,7 @@ export class Handover {
     return isBack ? closed : Math.min(this.#passed, closed);
   }
 
-  /** Where the compressed form of a writable block lies in the ring; `undefined` when it has none. */
+  /** Returns the ring index of a writable block's compressed copy, or `undefined` if the block has none. */
   compressed(slotSequence: number, block: number): number | undefined {
     const area = block < this.#passed ? this.#areas.of(slotSequence) : undefined;
     if (area === undefined) return undefined;
@@ -87,22 +93,27 @@ export class Handover {
     return cursor.at < area.end && blockSequenceAt(this.#view, cursor.at) === block ? cursor.at : undefined;
   }
 
-  /** So many blocks were written. */
+  /** Reports a finished write of `blocks` blocks to the policy and the statistics. */
   wrote(blocks: number, write: TimedWrite): void {
     this.#policy?.wrote(write);
     countWrite(this.#link.state, blocks, write.rawBytes, write.isCompressed ? write.bytes : undefined);
   }
 
-  /** No more blocks wait for the compressor than the one that it is at. */
+  /** Ends compression for good. The compressor only finishes the block that it is working on. */
   stop(): void {
     this.#stopped = true;
     if (this.#state === 'handed') this.#takeBack();
   }
 
-  /** Returns what `writable` does if it hands the lane over. */
+  /**
+   * Hands the lane over if that is due, and then returns the first block that must wait for the compressor. Returns
+   * `undefined` if the worker keeps the lane.
+   */
   #handOver(next: BlockPlace, closed: number, end: number): number | undefined {
     const policy = this.#policy;
-    // Under a backlog the disk goes on with one raw block meanwhile, and what came back compressed is written first.
+    // Blocks that the compressor passed on earlier are written first. In the mode `auto`, a handover also needs two
+    // closed blocks, because the worker writes the first uncompressed to keep the disk busy while the compressor starts
+    // on the second.
     if (this.#stopped || next.block < this.#passed || (policy !== undefined && closed - next.block < 2))
       return undefined;
     const words = this.#words;
@@ -127,7 +138,7 @@ export class Handover {
     this.#state = 'returning';
   }
 
-  /** Bytes of the closed blocks from `next` on, counted up to a backlog. */
+  /** Adds up the closed blocks of the current slot from `next` on, and stops counting at `BACKLOG_BYTES`. */
   #waiting(next: BlockPlace, closed: number, end: number): number {
     let place = next;
     while (place.block < closed && place.position < end && place.position - next.position < BACKLOG_BYTES) {
@@ -136,7 +147,9 @@ export class Handover {
     return place.position - next.position;
   }
 
-  /** How much of the blocks in `bytes` from `next` on the flush would not compress again. */
+  /**
+   * Of the `bytes` bytes of blocks from `next` on, returns the share that the flush would not have to compress again.
+   */
   #reusedShare(next: BlockPlace, bytes: number): number {
     let reusedBytes = 0;
     for (let place = next; place.position < next.position + bytes; place = this.#behind(place)) {

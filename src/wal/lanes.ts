@@ -6,7 +6,7 @@ import { parseSlotFileName } from './slot-files.ts';
 /** The lane of the store's own thread. */
 export const LANE = 0;
 
-/** Lanes of producers that have a file, and the slots they have one of. */
+/** Lists the slot indexes that have a file, by lane. It covers only the lanes of producer threads, not `LANE`. */
 export function lanesOf(fileSystem: FileSystem, directory: string): Map<number, number[]> {
   const lanes = new Map<number, number[]>();
   for (const name of fileSystem.listSync(directory).sort()) {
@@ -19,7 +19,7 @@ export function lanesOf(fileSystem: FileSystem, directory: string): Map<number, 
 
 export const NOTHING_FLUSHED: LaneStart = { slotSequence: -1, blockSequence: -1 };
 
-/** The last slot generation of a lane that is in segments. */
+/** Returns the last slot generation of a lane that the coordinator has as flushed, with its last block. */
 export async function flushedOf(
   coordinator: { flushedSlots(): Promise<readonly (LaneStart & { readonly lane: number })[]> },
   lane: number,

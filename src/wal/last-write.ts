@@ -1,6 +1,11 @@
 /**
- * The last write of a recovered log is written once more. If its sync had failed, the page cache may hold it as clean
- * although the disk does not, and no later sync would store it. Earlier writes were synced before it began.
+ * Recovery writes the last write of a log once more, unchanged. If the sync of that write failed, the page cache may
+ * treat its pages as clean although the disk lacks them, so no later sync would store them. Recovery would accept the
+ * blocks, and the next power loss would leave a gap before acknowledged records. All earlier writes were synced before
+ * the last one began.
+ *
+ * Rewriting the whole log would slow every opening after a kill, and protect nothing more. Flushing before the first
+ * append would make `open()` wait for the object store.
  */
 import { join } from 'node:path';
 import { writeWhole } from '../base/whole-file.ts';
@@ -17,7 +22,7 @@ export interface LastWrite {
   readonly bytes: Uint8Array;
 }
 
-/** Copies it from the ring, in which the `blocks` of the log must still lie as they do in their files. */
+/** Copies the bytes of the log's last write from the ring. The caller must not have decompressed the `blocks` yet. */
 export function copyLastWrite(
   ring: SharedArrayBuffer,
   geometry: RingGeometry,
@@ -33,8 +38,9 @@ export function copyLastWrite(
 }
 
 /**
- * The bytes stay the same, so a power loss in between changes nothing. Returns the error if the write finds no room, as
- * on a copy-on-write file system: the store must then open for trims. Throws any other as a coded error.
+ * Writes and syncs the same bytes again, so a power loss meanwhile does no harm. If the write finds the disk full, as
+ * it can on a copy-on-write file system, the error is returned, because the store must still open so that the user can
+ * trim. Any other failure is thrown as a coded error.
  */
 export async function repeatWrite(place: LanePlace, write: LastWrite): Promise<MillraceError | undefined> {
   const { slotIndex, position, bytes } = write;

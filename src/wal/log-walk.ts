@@ -1,6 +1,11 @@
 /**
- * Follows a lane's log block by block through its slot generations, deciding each place by `BLOCK_TABLE`. Pure: it is
- * given the blocks that were found and answers which of them are the log.
+ * Decides which of the valid blocks in a lane's files form its log, by applying `BLOCK_TABLE` at each position where
+ * the next block is expected, or *due*. It does no I/O.
+ *
+ * The walk must tell a torn write, which it drops, from corruption of acknowledged blocks, which it reports. An invalid
+ * block is corrupt if a valid block's write start lies after it, because it was durable before that write began.
+ * Recording the durable position elsewhere would cost a second sync for each write. Failing whenever a valid block
+ * follows an invalid one would refuse to open after an ordinary power loss.
  */
 import { type Sliced, visit } from '../base/slices.ts';
 import { blockBytes } from '../ring/block-format.ts';
@@ -12,7 +17,7 @@ import type { FoundBlock } from './scan.ts';
 export const LIST_ITEM_WORK = 0.25;
 const DECISION_WORK = 2;
 
-/** The blocks found of one slot generation, by position. */
+/** The valid blocks of one slot generation, in order of position. */
 export interface SlotGeneration {
   readonly slotSequence: number;
   readonly blocks: readonly FoundBlock[];
@@ -25,9 +30,9 @@ export interface Corruption {
   readonly position: number;
   /** Sequence of the first missing block. */
   readonly blockSequence: number;
-  /** Sequence of the intact block that the log goes on with. */
+  /** Sequence of the valid block with which the log continues after the corruption. */
   readonly resumesWith: number;
-  /** End of the corrupt bytes in the slot; `undefined` when they reach to its end. */
+  /** The position at which the corrupt bytes end, or `undefined` if they reach the end of the slot. */
   readonly resumesAt: number | undefined;
 }
 
@@ -40,10 +45,10 @@ export interface LogWalk {
 }
 
 /**
- * The slot generations younger than `flushed`, oldest first and without a hole: one that left nothing is there without
- * blocks. Of each slot only its youngest slot generation is real, and of that only the blocks that no younger slot
- * generation has replaced: what lies behind a torn write is never part of the log again, for the log went on with the
- * same sequences elsewhere.
+ * Groups the blocks of each slot into the slot generations after `flushed`, oldest first. A slot generation that left
+ * no valid block is listed as empty. Only the newest slot generation of each slot counts. A block is also dropped if a
+ * newer slot generation has the same or a lower block sequence. Such a block is the remnant of a torn write, after
+ * which the lane used its sequence again.
  */
 export function slotGenerationsOf(slots: readonly (readonly FoundBlock[])[], flushed: number): SlotGeneration[] {
   const bySequence = new Map<number, readonly FoundBlock[]>();
@@ -66,9 +71,7 @@ export function slotGenerationsOf(slots: readonly (readonly FoundBlock[])[], flu
   return slotGenerations.reverse();
 }
 
-/**
- * Walks from block `firstBlock`. Behind a corruption the walk goes on at the next intact block, for a salvage to use.
- */
+/** Walks the log from block `firstBlock`. After a corruption it continues at the next valid block, for a salvage. */
 export function* walkLog(slotGenerations: readonly SlotGeneration[], firstBlock: number): Sliced<LogWalk> {
   const blocks: FoundBlock[] = [];
   const corruptions: Corruption[] = [];
@@ -112,8 +115,8 @@ interface Place {
   readonly slotGeneration: SlotGeneration;
   readonly next: SlotGeneration | undefined;
   /**
-   * A younger slot generation begins with an intact block. What is left of this one in front of that block's sequence
-   * is no remainder of a torn write, so the log went past it.
+   * Whether a newer slot generation begins with a valid block. `slotGenerationsOf` has then dropped the remnants of any
+   * torn write from this one, so all its remaining blocks were durable.
    */
   readonly complete: boolean;
   readonly here: FoundBlock | undefined;
@@ -121,14 +124,17 @@ interface Place {
   readonly due: number;
 }
 
-/** Facts are computed when a row asks: most places are valid, and the search for proof behind them is linear. */
+/**
+ * The getters run only if a rule needs them, because most blocks are valid and the search for proof takes linear time.
+ */
 function factsAt({ slotGeneration, next, complete, here, position, due }: Place): BlockFacts {
   return {
     valid: here?.blockSequence === due,
     laterHere: here !== undefined && here.blockSequence > due,
     get durableBehind(): boolean {
       if (complete && intactFrom(slotGeneration.blocks, position, due) !== undefined) return true;
-      // From the end: where anything proves it, the last block usually does.
+      // Look for a block whose write began after this position. Search backwards, since the last block has the highest
+      // write start.
       return slotGeneration.blocks.findLast((b) => b.writeStart > position && b.blockSequence > due) !== undefined;
     },
     get younger(): BlockFacts['younger'] {
@@ -139,7 +145,7 @@ function factsAt({ slotGeneration, next, complete, here, position, due }: Place)
   };
 }
 
-/** The first block at or behind `position` that comes after block `due`. */
+/** Returns the first block at or after `position` whose sequence is higher than `due`. */
 function intactFrom(blocks: readonly FoundBlock[], position: number, due: number): FoundBlock | undefined {
   let low = 0;
   let high = blocks.length;
@@ -152,7 +158,7 @@ function intactFrom(blocks: readonly FoundBlock[], position: number, due: number
   return blocks[low];
 }
 
-/** The block that a slot generation begins with, when it is intact. */
+/** Returns the block at the very start of a slot generation, if that block is valid. */
 function firstOf(slotGeneration: SlotGeneration | undefined): FoundBlock | undefined {
   const first = slotGeneration?.blocks[0];
   return first?.position === FIRST_BLOCK_POSITION ? first : undefined;

@@ -11,9 +11,9 @@ export interface WalWorkerData {
   readonly directory: string;
   readonly doorbell: SharedArrayBuffer;
   readonly lanes: readonly LaneAssignment[];
-  /** Default: no block is compressed. */
+  /** Without this state, no block is compressed. */
   readonly compression?: CompressionState | undefined;
-  /** The worker's last store had this ring, and no other. */
+  /** Whether this worker is reused, and the store that it served before had the same ring and no other. */
   readonly isSameRing?: boolean;
 }
 
@@ -24,44 +24,49 @@ export interface CompressorWorkerData {
   readonly state: CompressionState;
 }
 
-/** Change a file that is not the WAL's. */
+/**
+ * Asks the WAL worker to change another file of the store, so that the application's thread need not block. The worker
+ * uses `fence` to check that this process still holds the store's lock.
+ */
 export interface ChangeRequest {
   readonly type: 'change';
   readonly change: FileChange | FileCommit;
   readonly fence: FenceData;
 }
 
-/** The oldest `change` has ended. The worker goes on after an error. */
+/** Answers the oldest unanswered `ChangeRequest`. The worker keeps running even if the change failed. */
 export interface ChangeReply {
   readonly type: 'changed';
   readonly error?: ErrorData;
   readonly systemError?: Omit<NodeJS.ErrnoException, 'name'>;
 }
 
-/** To the WAL worker. It looks for messages whenever the doorbell wakes it. */
+/** A request to the WAL worker, which looks for messages whenever the doorbell wakes it. */
 export type WalRequest =
   | ChangeRequest
   /** Serve one more lane. */
   | { readonly type: 'add-lane'; readonly lane: LaneAssignment }
-  /** Erase what is flushed. One at a time. */
+  /** Erase the flushed blocks of these lanes. The sender must wait for `erased` before it asks again. */
   | { readonly type: 'erase'; readonly lanes: readonly LaneErasure[] }
-  /** Write what is closed, then end. */
+  /** Write all closed blocks, and then stop. */
   | { readonly type: 'stop' };
 
-/** From the WAL worker. */
+/** A message from the WAL worker. */
 export type WalReply =
   | ChangeReply
-  /** Slot files are open; `mode` says how writes become durable. */
+  /** A lane's slot files are open. `mode` says whether they use direct I/O, or buffered writes and a sync. */
   | { readonly type: 'ready'; readonly mode: 'direct' | 'buffered' }
-  /** No descriptors for the lane of an `add-lane`, which may be sent again. The other lanes go on. */
+  /** An `add-lane` failed for lack of file descriptors, and may be sent again. The other lanes keep working. */
   | { readonly type: 'refused'; readonly error: ErrorData }
-  /** An `erase` has ended: durably, or with an `error` for lack of descriptors, after which it may be sent again. */
+  /**
+   * An `erase` is complete and durable. With `error`, it ran out of file descriptors instead, and may be sent again.
+   */
   | { readonly type: 'erased'; readonly error?: ErrorData }
-  /** Blocks would be compressed if the compressor ran. */
+  /** The worker wants blocks compressed, and asks the store to start the compressor thread. */
   | { readonly type: 'backlog' }
-  /** A write, a sync or the accounting failed: nothing more becomes durable. */
+  /** A write, a sync or a check has failed, so no further block will become durable. */
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */
   | { readonly type: 'stopped' }
-  /** Follows `stopped`: the worker waits for the `WalWorkerData` of another store. */
+  /** This follows `stopped`, and says that the worker waits for the `WalWorkerData` of another store. */
   | { readonly type: 'idle' };

@@ -1,6 +1,7 @@
 /**
- * Accounting: every frame must continue its stream exactly where the last one ended. A gap means that the engine lost a
- * record between the append and the disk, and stops it before anything is acknowledged behind the gap.
+ * Checks that every frame continues its stream exactly where the previous frame ended, unless it is a truncation. A gap
+ * means that a bug lost a record between the append and the disk, so the store stops before it acknowledges anything
+ * after the gap.
  */
 import { assert } from '../base/assert.ts';
 import { readUint64 } from '../base/bytes.ts';
@@ -15,7 +16,7 @@ export class OffsetCheck {
     this.#next = next;
   }
 
-  /** Checks and counts all frames in [`from`, `to`). */
+  /** Checks the frames in [`from`, `to`) of the ring, and advances the next offsets of their streams. */
   accept(view: DataView, from: number, to: number): void {
     let at = from;
     while (at < to) {
@@ -40,7 +41,6 @@ export class OffsetCheck {
   }
 }
 
-/** The error for a frame that does not continue its stream. */
 function gap(streamId: number, expected: number, found: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_WAL_GAP',

@@ -1,11 +1,18 @@
-/** Closes the block that a lane's thread has parked, if that thread does not come back to it in time. */
+/**
+ * An appending thread *parks* a block when it returns to the application: it leaves the block complete but not closed,
+ * so that later appends can share it. The application may then block the thread, so the WAL worker closes a block that
+ * stays parked for too long.
+ */
 import type { LaneWords } from '../ring/lane-words.ts';
 
 export class ParkedWatch {
   readonly #words: LaneWords;
-  /** The last block that was found parked. */
+  /** The block sequence that was parked at the previous look. */
   #seen: number | undefined;
   #nextLook = 0;
+  /**
+   * Whether the worker has promised to look again. The appending thread then need not wake it when it parks a block.
+   */
   #isWatching = false;
 
   constructor(words: LaneWords) {
@@ -13,8 +20,9 @@ export class ParkedWatch {
   }
 
   /**
-   * Closes a block that is found parked twice, `patience` apart. Returns the milliseconds until the next look: 0 if it
-   * has closed one, and `Infinity` if the producer will ring.
+   * Closes a block that two looks find parked, at least `patience` milliseconds apart. Returns the milliseconds until
+   * the next look: 0 if it has just closed a block, and `Infinity` if none is parked, since the appending thread then
+   * rings the doorbell when it parks one.
    */
   look(now: number, patience: number): number {
     if (now < this.#nextLook) return this.#nextLook - now;
@@ -22,7 +30,7 @@ export class ParkedWatch {
     if (parked === undefined) {
       if (!this.#isWatching) return Infinity;
       this.#words.publishWatched((this.#isWatching = false));
-      // A block that was parked just now has not rung.
+      // Look once more: a thread that parked a block just before the flag was cleared has not rung the doorbell.
       return this.look(now, patience);
     }
     if (parked === this.#seen) {

@@ -1,21 +1,22 @@
-/** Splits the frames of a block into the pieces that are compressed. Pure. */
+/** Splits the frames of a block into pieces, each of which is then compressed by itself. */
 import { CHUNK_RAW_BYTES_TARGET, REUSED_PIECE_BYTES_MIN, SMALL_CHUNK_BYTES } from '../limits/limits.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 
-/** Frames, by where they lie, and their bytes. */
+/** The ring indexes of some frames, and their total size. */
 interface Frames {
   readonly positions: number[];
   bytes: number;
 }
 
 export interface PlannedPiece extends Frames {
-  /** Whether all frames are of one stream. */
+  /** Whether the piece is reserved for one stream. */
   readonly isPure: boolean;
 }
 
 /**
- * The frames in [`from`, `to`), grouped by stream; each stream keeps its order. A stream with enough bytes gets pieces
- * of its own, which can become chunks. The others share pieces.
+ * Plans the pieces for the frames in [`from`, `to`) of the ring. Frames are grouped by stream, and keep their order
+ * within it. A stream with enough bytes gets pieces of its own, which the flush can reuse as chunks. The other streams
+ * share pieces.
  */
 export function planPieces(view: DataView, from: number, to: number): PlannedPiece[] {
   const pure: PlannedPiece[] = [];
@@ -27,7 +28,9 @@ export function planPieces(view: DataView, from: number, to: number): PlannedPie
     let largeEnd = -1;
     for (const at of positions) {
       const frameBytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
-      // A stream with small chunks has such neighbours. Other streams seldom do, and lose a little compression by it.
+      // Start a new piece between two adjacent frames of at least `SMALL_CHUNK_BYTES`. A stream with `compression:
+      // 'lz4'` writes such frames, and wants a chunk for each. Other streams seldom write them, and lose only a little
+      // compression.
       const isDivided = at === largeEnd && frameBytes >= SMALL_CHUNK_BYTES;
       if (frameBytes >= SMALL_CHUNK_BYTES) largeEnd = at + frameBytes;
       if (piece === undefined || isDivided || piece.bytes + frameBytes > CHUNK_RAW_BYTES_TARGET) {
@@ -41,7 +44,7 @@ export function planPieces(view: DataView, from: number, to: number): PlannedPie
   return [...pure, ...mixed];
 }
 
-/** Bytes of the pieces that the flush can take as they are. */
+/** Returns the uncompressed size of the pieces that the flush can store as chunks without compressing them again. */
 export function reusedBytesOf(pieces: readonly PlannedPiece[]): number {
   return pieces.reduce((sum, { isPure, bytes }) => (isPure && bytes >= REUSED_PIECE_BYTES_MIN ? sum + bytes : sum), 0);
 }

@@ -1,4 +1,7 @@
-/** The frames that recovery found. A ring holds millions, so only their places are kept, outside the heap. */
+/**
+ * The list of frames that recovery found. A ring can hold millions, so the list keeps only their places, in a typed
+ * array outside the JavaScript heap.
+ */
 import { type FrameHeader, isFeedPage, readFrameHeader } from '../record/frame-reader.ts';
 import { numberAt } from '../record/run-columns.ts';
 
@@ -10,13 +13,15 @@ export interface RecoveredFrame {
   readonly at: number;
 }
 
-/** Reads the headers from the ring, so it is valid only until the slot generations are released. */
+/**
+ * Iteration reads the frames' headers from the ring, so the list is valid only until their slots are freed for reuse.
+ */
 export class RecoveredFrames implements Iterable<RecoveredFrame> {
   length: number = 0;
-  /** User records in them. */
+  /** The number of records in the frames, without the entries of feeds' indexes. */
   records: number = 0;
   readonly #view: DataView;
-  /** Pairs of slot sequence and index in the ring. */
+  /** Two numbers for each frame: its slot sequence, and its index in the ring. */
   #places: Float64Array = new Float64Array(8);
 
   constructor(ring: SharedArrayBuffer) {

@@ -1,6 +1,6 @@
 /**
- * What recovery decides, as data: the first row whose condition holds decides. `docs/internals/recovery-rules.md`
- * explains each row under the same label; errors and reports carry it.
+ * The rules of recovery, as two tables. In each, the first row whose condition holds decides. Errors and reports carry
+ * the row's label, and `docs/internals/recovery-rules.md` explains each label to users.
  */
 
 /** What is known about a slot file before its blocks are read. */
@@ -12,7 +12,7 @@ export interface FileFacts {
   readonly headerValid: boolean;
   readonly versionKnown: boolean;
   readonly sameStore: boolean;
-  /** Lane, slot index, slot count and size are what the name and the file's length say. */
+  /** The header's lane, slot index and geometry are the expected ones, and the file's length fits the header. */
   readonly placed: boolean;
 }
 
@@ -34,18 +34,21 @@ export const FILE_TABLE: readonly FileRow[] = [
   { label: 'F7', when: () => true, then: 'use' },
 ];
 
-/** What is known about the place where the next block of the log is due. */
+/** What is known about the position at which recovery expects the next block of the log, called the *due* block. */
 export interface BlockFacts {
-  /** A block with the right slot generation, sequence and position, whose checksum holds. */
+  /** The due block is here, and its checksum holds. */
   readonly valid: boolean;
-  /** As `valid`, but a later block than the one that is due. */
+  /** A valid block is here, but its block sequence is higher than the due one. */
   readonly laterHere: boolean;
   /**
-   * A later block of the same slot generation is intact, and it or one behind it was written when this place was
-   * durable.
+   * This slot generation has a valid block further on, and there is proof that this position was durable: a block whose
+   * write began after it, or the first block of a newer slot generation.
    */
   readonly durableBehind: boolean;
-  /** How the next slot generation begins: with the block due here, with a later one, or its beginning says nothing. */
+  /**
+   * The next slot generation `continues` if it begins with the due block, and `skips` if it begins with a later one.
+   * `none` means that it has no valid first block, or begins with an earlier one.
+   */
   readonly younger: 'none' | 'continues' | 'skips';
 }
 
@@ -69,7 +72,7 @@ export const BLOCK_TABLE: readonly BlockRow[] = [
   { label: LOG_ENDS, when: () => true, then: 'log-ends' },
 ];
 
-/** The row that decides. Both tables end with a row that always holds. */
+/** Returns the first row whose condition holds. Both tables end with a row that always holds. */
 export function decide<F, R extends { readonly when: (facts: F) => boolean }>(table: readonly R[], facts: F): R {
   for (const row of table) {
     if (row.when(facts)) return row;

@@ -1,6 +1,8 @@
 /**
- * Recovery of a lane: reads its slot files into the ring, finds the log in them, and hands every unflushed slot
- * generation on to be flushed. It writes nothing, so that recovering twice, or being killed in between, gives the same.
+ * Recovers a lane: reads its slot files into the ring, finds the log in them, and returns the unflushed slot
+ * generations for the caller to flush. It changes no file, so a recovery that is killed or repeated gives the same
+ * result. Functions that return `Sliced` yield their rough cost in microseconds, so that the caller can let the event
+ * loop run in between.
  */
 import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
@@ -29,23 +31,24 @@ import { readUnflushed } from './sparse-read.ts';
 import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING, writeSlotHeader } from './slot-format.ts';
 
 const READ_BYTES: number = 8 * MIB;
-/** As many as libuv has threads by default. */
+/** Recovery reads this many files at once, which is the default size of libuv's thread pool. */
 const FILES_AT_ONCE = 4;
-/** The block of an atomic batch may fill a slot. */
+/** The walk over a block yields after this many frames, because the block of an atomic batch may fill a whole slot. */
 const FRAMES_AT_ONCE = 256;
 /**
- * So many power losses in a row may tear the first write of a slot generation; a header further away is corrupt itself.
+ * Each power loss that tears the first write of a slot generation uses up one slot sequence. A header that is more than
+ * this many ahead of the newest valid slot generation cannot be explained that way, and is ignored as corrupt.
  */
 const TORN_SLOT_GENERATIONS_MAX: number = 2 ** 20;
 
 export interface RecoveryInput extends LanePlace {
   readonly geometry: RingGeometry;
   readonly ring: SharedArrayBuffer;
-  /** The last slot generation that the coordinator has as segments; -1 and -1 when there is none. */
+  /** The last slot generation that the coordinator has as flushed, and its last block. Both are -1 if none is. */
   readonly flushed: LaneStart;
-  /** How far a stream has come by the coordinator; `undefined` when the stream was deleted. */
+  /** Returns the end and the epoch that the coordinator has for a stream, or `undefined` if the stream was deleted. */
   readonly stored: (streamId: number) => StreamPosition | undefined;
-  /** Where the lane goes on, when its log was closed clean: only the files' headers are read then. */
+  /** Where the lane resumes, if it has a valid shutdown marker. Recovery then reads only the files' headers. */
   readonly clean?: LaneStart | undefined;
   /** Skip corruption and report it, instead of refusing to open. */
   readonly salvage: boolean;
@@ -53,7 +56,7 @@ export interface RecoveryInput extends LanePlace {
   readonly readsAll?: boolean;
 }
 
-/** Where a stream goes on, and under which epoch. */
+/** The offset of a stream's next record, and the stream's epoch. */
 export interface StreamPosition {
   readonly nextOffset: number;
   readonly epoch: number;
@@ -61,13 +64,13 @@ export interface StreamPosition {
 
 /** What opening found in a log. */
 export interface RecoveryReport {
-  /** Lane whose log it was; 0 is that of the store itself. */
+  /** The lane of the log. Lane 0 is that of the store's own thread. */
   readonly lane: number;
   /** Blocks that were read. */
   readonly blocks: number;
-  /** Frames in them. */
+  /** Frames in those blocks. */
   readonly frames: number;
-  /** User records in them that no segment held. */
+  /** User records in those blocks that no segment held. */
   readonly records: number;
   /** Label of the row in the decision table that ended the log. */
   readonly endedBy: string;
@@ -80,21 +83,24 @@ export interface RecoveryReport {
 }
 
 export interface RecoveredLane {
-  /** Where the lane goes on. */
+  /** The slot sequence and the block sequence of the lane's next write. */
   readonly start: LaneStart;
-  /** Slot generations up to this one are free. */
+  /** The slot generations up to this slot sequence need no flush, so their slots can be reused. */
   readonly released: number;
   /** Slot generations to flush, oldest first. */
   readonly slotGenerations: readonly SealedSlot[];
   readonly frames: RecoveredFrames;
-  /** Slot files that a salvage found missing or corrupt: `rebuildSlotFiles` replaces them before the lane is opened. */
+  /**
+   * The indexes of the slot files that a salvage found missing or corrupt. `rebuildSlotFiles` must replace them before
+   * the lane is opened.
+   */
   readonly unusableFiles: readonly number[];
   readonly report: RecoveryReport;
 }
 
 /**
- * Recovers a lane whose slot files exist. Nothing may rest on the result before `repeatWrite` has stored `lastWrite`.
- * Throws a coded error that names file and position.
+ * Recovers a lane whose slot files exist. The caller must pass `lastWrite` to `repeatWrite` before it relies on the
+ * recovered records being durable. Throws a coded error that names the file and the position.
  */
 export async function recoverLane(input: RecoveryInput): Promise<RecoveredLane & { readonly lastWrite?: LastWrite }> {
   return inSlices(recoverSlots(input, await loadSlots(input)));
@@ -142,9 +148,10 @@ export function* recoverSlots(
 }
 
 /**
- * The first slot generation that no write has touched. One that ends in dropped blocks is never continued: a stale
- * block behind the new end could follow on. Nor is one used again of which a torn write left no more than a header:
- * where pages of two attempts are alike, the second could complete a block of the first.
+ * Returns the first slot sequence that no write has used, at which the lane resumes. The lane never continues a
+ * recovered slot generation, because a dropped block further on in its file could then pass for the successor of a new
+ * block. It also skips a slot generation of which a torn write left only a block header. A new write with partly
+ * identical pages could otherwise complete that torn block.
  */
 function nextSlotGeneration(
   slots: readonly LoadedSlot[],
@@ -152,25 +159,28 @@ function nextSlotGeneration(
   oldest: SealedSlot | undefined,
   geometry: RingGeometry,
 ): number {
-  // While a slot generation waits for its flush, the ring ends one round behind it: what claims to lie there is
-  // corruption.
+  // The lane cannot have reused the slot of the oldest unflushed slot generation. So a header that names a slot
+  // sequence a whole ring later, or more, is corrupt.
   const most = oldest === undefined ? newest + TORN_SLOT_GENERATIONS_MAX : oldest.slotSequence + geometry.slots - 1;
   const torn = slots.flatMap(({ torn }) => torn).filter((slotSequence) => slotSequence <= most);
   return torn.reduce((last, slotSequence) => Math.max(last, slotSequence), newest) + 1;
 }
 
-/** The loading of the slots in front of one. */
+/** The loads of the slots with lower indexes, which may still be running. */
 type Earlier = readonly Promise<unknown>[];
 
-/** What a slot file gave. */
+/** What recovery found in one slot file. */
 export interface LoadedSlot {
   readonly blocks: readonly FoundBlock[];
-  /** Slot generations that headers without a valid checksum name. */
+  /** The slot sequences named by the headers of invalid blocks, such as torn writes leave. */
   readonly torn: readonly number[];
   readonly usable: boolean;
 }
 
-/** Reads several files at once. Throws the error of the lowest slot, when no read is under way any more. */
+/**
+ * Reads the lane's files, several at once. If any fail, it waits for the running reads, and throws the error of the
+ * lowest slot.
+ */
 export async function loadSlots(input: RecoveryInput): Promise<LoadedSlot[]> {
   const loading: Promise<LoadedSlot>[] = [];
   for (let index = 0; index < input.geometry.slots; index += 1) {
@@ -191,7 +201,8 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const base = slotBase(input.geometry, slotIndex);
   const image = new Uint8Array(input.ring, base, input.geometry.slotBytes);
   const stat = input.fileSystem.statSync(path);
-  // A salvage may write anywhere.
+  // The ring records how much of each slot's memory is in use. A salvage may write anywhere, so it counts the whole
+  // slot.
   const words = new LaneWords(input.ring);
   words.touch(slotIndex, input.salvage || input.readsAll === true ? image.length : PAGE_BYTES);
   const row = decide(FILE_TABLE, await readInto(input, path, stat, slotIndex, image, earlier));
@@ -202,7 +213,8 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const isHere = (slotSequence: number): boolean => slotIndexOf(input.geometry, slotSequence) === slotIndex;
   const torn = new Set<number>();
   const identity = { lane: input.lane, storeId: input.storeId, flushedSlotGeneration: input.flushed.slotSequence };
-  // The rest of the slot stays untouched, and takes no memory. A truncated file is salvaged as if it ended in zeros.
+  // Scan only as far as the file reaches, so that the rest of the slot takes no physical memory. An unusable file may
+  // have been truncated, so a salvage treats it as if zeros filled the rest of its slot.
   const bytes = usable ? image.subarray(0, stat?.size) : image;
   const noteTorn = (slotSequence: number): unknown => torn.add(slotSequence);
   const found = await inSlices(findBlocksSliced(bytes, identity, noteTorn, undefined, words.touchedBytes(slotIndex)));
@@ -211,7 +223,7 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   return { blocks, torn: [...torn].filter(isHere), usable };
 }
 
-/** The lane writes the header page from the ring when it opens the file. */
+/** Puts a valid header into the image of an unusable file, because the file's header is later written from the ring. */
 function restoreHeader({ lane, storeId, geometry }: RecoveryInput, slotIndex: number, image: Uint8Array): void {
   image.fill(0, 0, PAGE_BYTES);
   const { slots, slotBytes } = geometry;
@@ -242,7 +254,7 @@ async function readInto(
   return headerFacts(image, stat.size, input, slotIndex);
 }
 
-/** `page`: the start of the file, which has `fileBytes`. */
+/** Checks the header of a slot file. `page` is the start of the file, and `fileBytes` is the file's length. */
 export function headerFacts(
   page: Uint8Array,
   fileBytes: number,
@@ -278,10 +290,11 @@ async function readImage(
     if (clean !== undefined) await readFully(file, image.subarray(0, PAGE_BYTES), salvage);
     else if (salvage || readsAll === true) await readFully(file, image, salvage);
     else new LaneWords(ring).touch(slotIndex, (await readUnflushed(file, image, flushed.slotSequence)).touchedBytes);
-    // A failed sync is reported only once, so the error of another file must not hide it.
+    // The kernel reports a failed sync only once, and `loadSlots` throws only the lowest slot's error. So sync this
+    // file only after all lower slots have loaded, or their error could hide this one for good.
     await Promise.all(earlier);
-    // What is read here is served to readers: it must not vanish in a later power loss because a killed process left
-    // it in the page cache only. Of a clean log nothing is.
+    // Readers will see the recovered records, so they must be durable, but a killed process may have left them only in
+    // the page cache. A lane with a shutdown marker has no such records.
     if (clean === undefined) await file.sync();
   } catch (error) {
     throw readFailure(path, error);
@@ -307,7 +320,7 @@ async function readFully(file: FileHandle, target: Uint8Array, skipUnreadable: b
   }
 }
 
-/** Leaves the blocks of the log uncompressed in the ring. */
+/** Decompresses the log's compressed blocks in the ring, each to the position that it had when it was appended. */
 function* expandBlocks(input: RecoveryInput, { blocks }: LogWalk): Sliced<void> {
   const { ring, geometry, salvage } = input;
   const words = new LaneWords(ring);
@@ -326,7 +339,10 @@ interface CollectedFrames {
   readonly lostTruncations: readonly LostTruncation[];
 }
 
-/** Walks the frames of the log, holds them against their streams, and covers what a salvage has to leave out. */
+/**
+ * Lists the frames of the log, and checks that each continues its stream. In a salvage, it also adds substitutes for
+ * the frames that corruption has destroyed.
+ */
 function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFrames> {
   const view = new DataView(input.ring);
   const frames = new RecoveredFrames(input.ring);
@@ -366,7 +382,10 @@ function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFr
   return { frames, covered: salvage.finish(), lost, lostTruncations };
 }
 
-/** What stands in for frames that are missing in front of one; `undefined` when nothing can. */
+/**
+ * Returns a frame that replaces those missing before the given one: a lost range if the offsets jump forwards, or a
+ * truncation if they go back under a higher epoch. Returns `undefined` if no corruption can explain the jump.
+ */
 function substituteFor(
   salvage: Salvage,
   { streamId, firstOffset, epoch }: FrameHeader,
@@ -393,15 +412,15 @@ function* sealedSlots(walk: LogWalk, covered: readonly SealedSlot[]): Sliced<Sea
 
 const SALVAGE_ADVICE = `restore the file from a backup, or ${ADVICE.walCorrupt}`;
 
-/** Said of `manifest/` where it and the log are not of the same time. */
+/** The advice for a manifest and a WAL that come from different moments in the store's life. */
 const MANIFEST_ADVICE =
   'restore the `manifest/` that belongs to this WAL, or the whole store from a backup; salvaging the WAL ' +
   'would not recover records flushed since';
 
 /**
- * Every slot holds a slot generation younger than the last that was flushed, as far as the coordinator knows. A slot
- * generation takes the place of one that was flushed, so when the log begins too late then, what lay in front of it was
- * flushed, too: nothing of the log is missing, and the coordinator is older than it.
+ * Whether every slot holds a slot generation that the manifest does not know to be flushed. A slot is reused only after
+ * its flush. So if the log then begins later than the manifest expects, the blocks before it were flushed and not lost,
+ * and the manifest is outdated.
  */
 function wentRound(slots: readonly LoadedSlot[], flushed: number): boolean {
   return slots.every(({ blocks }) => blocks.some(({ slotSequence }) => slotSequence > flushed));
@@ -415,8 +434,8 @@ function corruptionError(input: RecoveryInput, corruption: Corruption, roundIsFu
   });
 
   function problem(): string {
-    // All that was due of the log's first slot generation is gone: lost, or flushed, which an older manifest does not
-    // know.
+    // The log lacks its very first block. Either those blocks are lost, or they were flushed and the manifest is too
+    // old to know that.
     const beginsLater = position === FIRST_BLOCK_POSITION && blockSequence === input.flushed.blockSequence + 1;
     if (label !== 'B2' && !(label === 'B5' && beginsLater)) {
       return `block ${blockSequence} at ${position} was acknowledged and is corrupt (${label}): ${SALVAGE_ADVICE}`;
@@ -427,7 +446,7 @@ function corruptionError(input: RecoveryInput, corruption: Corruption, roundIsFu
   }
 }
 
-/** A frame that does not continue its stream, though nothing of the log is corrupt, or not enough for a salvage. */
+/** The error for a frame that does not continue its stream, when no corruption in the log explains the gap. */
 function gapError(streamId: number, expected: number, found: number, blockSequence: number): MillraceError {
   const mismatch = found > expected ? 'is older than' : 'does not match';
   return new MillraceError(

@@ -1,9 +1,10 @@
 /**
- * Salvage: opening a log with corrupt blocks. Acknowledged offsets must never be given out again, so what is missing
- * becomes `lost` frames: they cover the offsets and hold no record. A truncation that is missing shows in a stream that
- * goes on below its end under a higher epoch: a truncation to there takes its place. Both are written into the ring,
- * over the corrupt block, and only there: the file stays as it is, and the flush carries them into a segment like any
- * frame.
+ * A salvage opens a log that has corrupt blocks. Acknowledged offsets must never be assigned again, so a gap in a
+ * stream's offsets becomes a `lost` frame, which covers the offsets and holds no record. If a stream instead continues
+ * below its end under a higher epoch, a truncation was destroyed, and the salvage adds a truncation to that offset.
+ *
+ * These substitute frames overwrite the corrupt block in the ring, but not in its file. The flush then stores them in a
+ * segment like any other frame.
  */
 import { BLOCK_HEADER_BYTES, writeBlockHeader } from '../ring/block-format.ts';
 import { type RingGeometry, slotBase } from '../ring/geometry.ts';
@@ -15,10 +16,10 @@ import type { Corruption } from './log-walk.ts';
 import type { RecoveredFrame } from './recovered-frames.ts';
 import type { FoundBlock } from './scan.ts';
 
-/** What a frame says that a salvage writes. */
+/** The header fields of a substitute frame. */
 type Substitute = Pick<FrameHeader, 'streamId' | 'firstOffset' | 'offsetSpan' | 'epoch'> & { readonly kind: FrameKind };
 
-/** Filler frames belong to no stream. */
+/** A filler frame pads the rest of a corrupt region, and belongs to no stream. */
 const FILLER: Substitute = { streamId: 0, firstOffset: 0, offsetSpan: 0, epoch: 0, kind: FRAME_KIND.lost };
 
 /** Offsets of a stream that a salvage could not read. */
@@ -29,8 +30,9 @@ export interface LostRange {
 }
 
 /**
- * A stream whose truncation a salvage could not read: it goes on at `nextOffset`. Where it was truncated is not known:
- * records right below may be older ones, which the truncation had removed and lost records had replaced.
+ * A stream whose truncation a salvage could not read. The stream continues at `nextOffset`, but the truncation may have
+ * been to a lower offset. The records just below `nextOffset` may therefore be old ones that it had removed, whose
+ * replacements are lost.
  */
 export interface LostTruncation {
   readonly streamId: number;
@@ -43,13 +45,14 @@ export interface SalvageContext {
   readonly geometry: RingGeometry;
 }
 
-/** Corrupt bytes that are being filled with frames. */
+/** A corrupt range of the ring, which the salvage fills with substitute frames. */
 interface Region {
   readonly corruption: Corruption;
   /** Where the slot begins in the ring. */
   readonly base: number;
   readonly start: number;
   readonly end: number;
+  /** The ring index at which the next substitute goes. */
   position: number;
 }
 
@@ -59,9 +62,12 @@ export class Salvage {
   readonly #memory: FrameMemory;
   readonly #context: SalvageContext;
   readonly #corruptions: readonly Corruption[];
-  /** One for each corruption that lies behind the walk, in log order. */
+  /** One region for each corruption that recovery has passed so far, in the order of the log. */
   readonly #regions: Region[] = [];
-  /** By stream, how many regions lay behind the walk at its last frame: what is lost later was not in those. */
+  /**
+   * By stream id, the number of regions before the stream's latest valid frame. Frames that are missing after that
+   * frame cannot have been in those regions, so their substitutes go into a later one.
+   */
   readonly #passed = new Map<number, number>();
 
   constructor(ring: SharedArrayBuffer, context: SalvageContext, corruptions: readonly Corruption[]) {
@@ -70,7 +76,7 @@ export class Salvage {
     this.#corruptions = corruptions;
   }
 
-  /** Called for each intact block in order: makes the corruption in front of it, if there is one, a region to fill. */
+  /** Recovery calls this for each valid block in order. A corruption just before the block becomes a region to fill. */
   reach(block: FoundBlock): void {
     const corruption = this.#corruptions[this.#regions.length];
     if (corruption === undefined || corruption.blockSequence >= block.blockSequence) return;
@@ -81,16 +87,16 @@ export class Salvage {
     this.#regions.push({ corruption, base, start, end, position: start + BLOCK_HEADER_BYTES });
   }
 
-  /** Called for each intact frame. */
+  /** Recovery calls this for each valid frame, to note which regions lie before it. */
   pass(streamId: number): void {
     if (this.#regions.length > 0) this.#passed.set(streamId, this.#regions.length);
   }
 
   /**
-   * Covers the offsets [`from`, `to`) of a stream under its epoch there; `undefined` when there is no room. A lost
-   * frame is smaller than the smallest frame with a record, so there is room unless the log lacks more than its corrupt
-   * places could hold. A lower epoch would make the flush come too late where nothing else of the stream is in the
-   * slot generation.
+   * Writes a `lost` frame for the offsets [`from`, `to`) of a stream, or returns `undefined` if no region has room. A
+   * `lost` frame is smaller than any frame with a record, so room runs out only if more is missing than the corrupt
+   * regions could have held. `epoch` must be the stream's epoch at `from`. With a lower one, the flush would count as
+   * outdated if the slot generation has no other frame of the stream.
    */
   cover(streamId: number, from: number, to: number, epoch: number): RecoveredFrame | undefined {
     const offsetSpan = to - from;
@@ -99,7 +105,9 @@ export class Salvage {
     return frame;
   }
 
-  /** Lets a stream go on at `nextOffset`, below its end, under a higher epoch; `undefined` when there is no room. */
+  /**
+   * Writes a truncation of a stream to `nextOffset` under a higher epoch, or returns `undefined` if no region has room.
+   */
   rewind(streamId: number, nextOffset: number, epoch: number): RecoveredFrame | undefined {
     const kind = FRAME_KIND.truncation;
     const frame = this.#place({ streamId, firstOffset: nextOffset, offsetSpan: 0, epoch, kind });
@@ -109,7 +117,7 @@ export class Salvage {
 
   #place(substitute: Substitute): RecoveredFrame | undefined {
     const candidates = this.#regions.slice(this.#passed.get(substitute.streamId) ?? 0);
-    // The filler behind the last lost frame needs a header too.
+    // Leave room for the header of the filler frame, which follows the region's last substitute.
     const region = candidates.find(({ position, end }) => position + 2 * FRAME_BYTES_MIN <= end);
     if (region === undefined) return undefined;
     const at = region.position;
@@ -117,7 +125,9 @@ export class Salvage {
     return { header: readFrameHeader(this.#memory.view, at), slotSequence: region.corruption.slotSequence, at };
   }
 
-  /** Makes each region one block that a walk can pass, and returns where those end. */
+  /**
+   * Turns each region into one well-formed block, so that the flush can walk over it. Returns where these blocks end.
+   */
   finish(): SealedSlot[] {
     return this.#regions.filter(({ start, end }) => start < end).map((region) => this.#finishRegion(region));
   }

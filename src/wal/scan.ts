@@ -1,4 +1,4 @@
-/** Finds the valid blocks in the image of a slot file, wherever they lie. Judges bytes only, not the log. */
+/** Finds the valid blocks in the image of a slot file, wherever they lie. `log-walk.ts` decides which form the log. */
 import { bytesEqual, PAGE_BYTES } from '../base/bytes.ts';
 import { atOnce, type Sliced } from '../base/slices.ts';
 import { xxh64 } from '../codec/checksum.ts';
@@ -22,22 +22,22 @@ const EMPTY_PAGE_WORK = 0.25;
 
 /** A block whose checksum holds and whose header names the place it lies at. */
 export interface FoundBlock {
-  /** Of the format; a newer one is found too, since its checksum is made the same way. */
+  /** The block's format version. The scan also finds blocks of future versions, which keep the same checksum. */
   readonly version: number;
   readonly slotSequence: number;
   readonly blockSequence: number;
-  /** Where the block lies in its slot, and the bytes of its frames. */
+  /** The position of the block in its slot, and the size of its frames. Both are those of the uncompressed block. */
   readonly position: number;
   readonly payloadBytes: number;
   readonly writeStart: number;
-  /** Of a compressed block: where it lies in the file, and the bytes of its pieces. */
+  /** Only a compressed block has this: its position in the file, and the size of its pieces. */
   readonly stored?: { readonly position: number; readonly payloadBytes: number };
 }
 
 export interface ScanIdentity {
   readonly lane: number;
   readonly storeId: Uint8Array;
-  /** Blocks of this slot generation and of older ones are not looked at. Default: all are. */
+  /** The scan skips the blocks of this slot generation and of older ones. By default it skips none. */
   readonly flushedSlotGeneration?: number;
 }
 
@@ -62,7 +62,10 @@ export function blockAt(bytes: Uint8Array, position: number, identity: ScanIdent
   return isCompressed ? atHome(view, block) : block;
 }
 
-/** A compressed block as it lies in its slot; `undefined` when it cannot lie there. */
+/**
+ * Gives a compressed block the position and size that it has uncompressed. The header calls that position its *home*.
+ * Returns `undefined` if the pieces are malformed, or the uncompressed block cannot lie there.
+ */
 function atHome(view: DataView, block: FoundBlock): FoundBlock | undefined {
   const stored = { position: block.position, payloadBytes: block.payloadBytes };
   const position = view.getUint32(stored.position + BLOCK_HOME, true);
@@ -73,13 +76,12 @@ function atHome(view: DataView, block: FoundBlock): FoundBlock | undefined {
   return { ...block, position, payloadBytes, stored };
 }
 
-/** Told of each block of which only the header is there: the slot generation it claims. */
+/** Receives the slot sequence from each block header that the scan finds but does not accept, as after a torn write. */
 export type TornVisitor = (slotSequence: number) => void;
 
 /**
- * All valid blocks of the image, in order of position. Where none starts, the search goes on at the next page: a
- * corrupt length must not hide the blocks behind it. `from`: the end of blocks that are known. `to`: no block begins
- * behind it.
+ * Returns the valid blocks of the image, in order of position. Where no valid block starts, the search moves on by one
+ * page, so that a corrupt length cannot hide later blocks. It looks only for blocks that begin between `from` and `to`.
  */
 export function* findBlocksSliced(
   bytes: Uint8Array,
@@ -106,19 +108,20 @@ export function* findBlocksSliced(
   return found;
 }
 
-/** For callers that hold up no application. */
+/** As `findBlocksSliced`, but without pauses, for callers that do not run on an application's event loop. */
 export function findBlocks(...search: Parameters<typeof findBlocksSliced>): FoundBlock[] {
   return atOnce(findBlocksSliced(...search));
 }
 
-/** What `blockAt` costs for a valid block, in the units of `Sliced`. */
+/** Roughly the microseconds that `blockAt` spends on a valid block. */
 export function checkingWork(block: FoundBlock): number {
   return 4 + (block.stored ?? block).payloadBytes / 2048;
 }
 
 /**
- * The slot generation that a header without a valid checksum names; `NaN` when there is no header of this lane. `at`:
- * where `position` of the file lies in `bytes`.
+ * Returns the slot sequence in the block header at `position` of the file, without verifying the checksum. Returns
+ * `NaN` if no header of this store and lane is there. `at` is the header's index in `bytes`, which may be only a part
+ * of the file.
  */
 export function claimedSlotGeneration(
   bytes: Uint8Array,

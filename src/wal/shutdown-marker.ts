@@ -1,15 +1,18 @@
 /**
- * The shutdown marker of a lane: written when a store is closed with its whole log in segments, and when the files of a
- * lane are about to be made; removed before the next write to the log. While it is there the slot files hold nothing to
- * recover, and opening need not read them. In case its removal was lost, it counts only while the place of that next
- * write is untouched.
+ * A shutdown marker says that a lane's slot files hold nothing to recover, so that opening need not scan them. The
+ * store writes it when it closes with the whole log flushed, and before it creates a lane's files. It removes the
+ * marker before the lane's next write. If that removal is lost, the marker is *stale*. So a marker counts only while
+ * the place of that next write is untouched, and no acknowledged record depends on the removal.
+ *
+ * Checking only the first blocks, without a marker, would be unsafe: a torn write can leave an old block before a new
+ * one. A flag in the manifest would cost the same sync, and couple the coordinator to the WAL.
  *
  * ```
  *   0 magic u32 "MRCL"
  *   4 version u16, lane u16
  *   8 store id 16 B
- *  24 slot sequence u64, block sequence u64     where the lane goes on; each plus one, since -1 stands for none
- *  40 slot sequence u64, block sequence u64     the last slot generation in segments: must be what the coordinator says
+ *  24 slot sequence u64, block sequence u64     where the lane resumes; all four are stored plus one, so 0 is none
+ *  40 slot sequence u64, block sequence u64     the last flushed ones, which must match the coordinator's
  *  56 checksum u64                              xxh64 of bytes [0, 56)
  * ```
  */
@@ -36,7 +39,7 @@ const FLUSHED = 40;
 const SEARCH_BYTES: number = 64 * PAGE_BYTES;
 
 export interface MarkerPlace extends LanePlace {
-  /** Check the marker against every page of every slot file. */
+  /** Whether to search every page of every slot file for writes that make the marker stale. */
   readonly salvage?: boolean;
 }
 
@@ -71,8 +74,8 @@ export function writeShutdownMarker(
 }
 
 /**
- * The marker; `undefined` when there is none that holds. A marker that is corrupt or of another time only costs the
- * reading that it would have saved.
+ * Returns the lane's marker, or `undefined` if it is missing, corrupt, stale or does not match `flushed`. Ignoring a
+ * marker is safe, because recovery then just scans the files.
  */
 export function readShutdownMarker(place: MarkerPlace, flushed: LaneStart): ShutdownMarker | undefined {
   const marker = matchingMarker(place, flushed);
@@ -85,7 +88,10 @@ export function hasStaleMarker(place: MarkerPlace, flushed: LaneStart): boolean 
   return marker !== undefined && isWritten(place, marker.start);
 }
 
-/** If a marker holds, a check that it still does, which reads only the header that the next write would start with. */
+/**
+ * If the lane has a valid marker, returns a cheap function that tells whether the marker is still valid. That function
+ * reads only the page at which the lane's next write would begin.
+ */
 export function watchShutdownMarker(place: LanePlace, flushed: LaneStart): (() => boolean) | undefined {
   const { fileSystem, directory, lane } = place;
   const start = readShutdownMarker(place, flushed)?.start;
@@ -100,7 +106,10 @@ export function watchShutdownMarker(place: LanePlace, flushed: LaneStart): (() =
   };
 }
 
-/** A lane acknowledges nothing before the first block of the slot generation `start` is durable. */
+/**
+ * Whether the lane has written since its marker. It acknowledges nothing before the first block of the slot generation
+ * `start` is durable, so only a salvage searches more than that slot's file.
+ */
 function isWritten(place: MarkerPlace, start: LaneStart): boolean {
   return filesToSearch(place, start).some((path) => hasHeaderFrom(place, path, start));
 }
@@ -113,7 +122,11 @@ function filesToSearch({ fileSystem, directory, lane, salvage }: MarkerPlace, st
   ).filter((path) => fileSystem.statSync(path)?.kind === 'file');
 }
 
-/** The first header may be corrupt, so the search goes on to an older header, or to a read that ends in zeros. */
+/**
+ * Whether the file has a block header of the slot generation `start` or a later one. The first header may be corrupt,
+ * so the search continues until a later read finds an older header or ends in a page of zeros. A salvage searches the
+ * whole file.
+ */
 function hasHeaderFrom(place: MarkerPlace, path: string, start: LaneStart): boolean {
   const { fileSystem, salvage = false } = place;
   for (let from = FIRST_BLOCK_POSITION; ;) {
@@ -122,7 +135,8 @@ function hasHeaderFrom(place: MarkerPlace, path: string, start: LaneStart): bool
     try {
       if (readFileAtSync(fileSystem, path, bytes, from) === 0) return false;
     } catch (error) {
-      // The scan reports it, or salvages the rest. A bad sector further on must not keep a clean log from opening.
+      // If the first page is unreadable, or in a salvage, distrust the marker, so that recovery reports or salvages the
+      // file. Otherwise trust it: a bad sector further on must not keep a cleanly closed store from opening.
       if (isSystemError(error, 'EIO', 'EACCES')) return isFirst || salvage;
       throw error;
     }
@@ -171,7 +185,7 @@ export async function takeShutdownMarker(place: MarkerPlace, flushed: LaneStart)
   return marker;
 }
 
-/** The fields of a marker, believed or not. */
+/** The fields of a marker as they were read, before any validation. */
 export interface ShutdownMarkerFields extends ShutdownMarker {
   readonly version: number;
   readonly lane: number;
@@ -180,7 +194,7 @@ export interface ShutdownMarkerFields extends ShutdownMarker {
   readonly sound: boolean;
 }
 
-/** `view` has the `CLEAN_BYTES` of a marker. */
+/** Parses a marker from a view of exactly `CLEAN_BYTES`. */
 export function parseShutdownMarker(view: DataView): ShutdownMarkerFields {
   assert(view.byteLength === CLEAN_BYTES, 'a marker is read whole');
   const bytes = new Uint8Array(view.buffer, view.byteOffset, CLEAN_BYTES);

@@ -11,14 +11,15 @@ import { BLOCK_HEADER_BYTES, BLOCK_MAGIC, readBlockHeader } from '../ring/block-
 const WINDOW_BYTES: number = MIB;
 
 export interface SparseRead {
-  /** Of the file, up to those of the image. */
+  /** The length of the file, or that of the image if the file is longer. */
   readonly fileBytes: number;
-  /** The image was not written behind these. */
+  /** The read wrote nothing to the image after this position. */
   readonly touchedBytes: number;
 }
 
 /**
- * The image gets the first window, and each with a part of what may be a block of a later slot generation than that.
+ * Reads the file in windows of `WINDOW_BYTES`. The image gets the first window, and each window that may hold part of a
+ * block newer than `flushedSlotGeneration`.
  */
 export async function readUnflushed(
   file: FileHandle,
@@ -31,7 +32,8 @@ export async function readUnflushed(
   let touchedBytes = 0;
   while (position < image.length) {
     const place = image.subarray(position, position + WINDOW_BYTES);
-    // The log is likely to go on where it ends with a window.
+    // Read straight into the image if an unflushed block reaches this window or ends just before it, since the log
+    // probably continues here. Otherwise read into a scratch buffer first.
     const into = neededBytes >= position ? place : (aside ??= new Uint8Array(WINDOW_BYTES)).subarray(0, place.length);
     const window = into.subarray(0, await fill(file, into, position));
     const claimed = claimedEnd(window, flushedSlotGeneration);
@@ -45,7 +47,7 @@ export async function readUnflushed(
   return { fileBytes: position, touchedBytes };
 }
 
-/** Returns how many bytes the file had. */
+/** Reads from `position` until `into` is full or the file ends, and returns the number of bytes read. */
 async function fill(file: FileHandle, into: Uint8Array, position: number): Promise<number> {
   let filled = 0;
   for (let count = 1; count > 0 && filled < into.length; filled += count) {
@@ -54,7 +56,10 @@ async function fill(file: FileHandle, into: Uint8Array, position: number): Promi
   return filled;
 }
 
-/** How far the unflushed blocks reach that begin in the window, by their unverified headers; 0 if there are none. */
+/**
+ * Returns the furthest end of the unflushed blocks that begin in the window, counted from the window's start, or 0 if
+ * there are none. It trusts their headers without verifying checksums.
+ */
 function claimedEnd(window: Uint8Array, flushedSlotGeneration: number): number {
   const view = viewOf(window);
   let end = 0;

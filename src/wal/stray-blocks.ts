@@ -1,7 +1,9 @@
 /**
- * Repairs a log behind a stale shutdown marker. Releases up to 0.4.0 believed such a marker at each opening, and wrote
- * over the beginning of the log. The rest of an earlier, longer run then follows the last run, and looks like
- * corruption.
+ * Repairs a log that has a stale shutdown marker, which is one that survived later writes. Releases up to 0.4.0 trusted
+ * such a marker at each opening, so each *session*, from an opening to a crash, wrote over the start of the same log.
+ * If an earlier session was longer, its remaining blocks follow those of the last session and look like corruption.
+ * These are the *stray* blocks. Old records that happen to continue their streams' offsets can go undetected, and then
+ * stay in the log.
  */
 import { dirname, join } from 'node:path';
 import { PAGE_BYTES, viewOf } from '../base/bytes.ts';
@@ -19,19 +21,22 @@ import { type LoadedSlot, loadSlots, recoverSlots, type RecoveryInput } from './
 import { claimedSlotGeneration, type FoundBlock } from './scan.ts';
 import { slotFileName } from './slot-files.ts';
 
-/** Ends the log where an earlier run follows. The marker must stay until this is done. Leaves the ring unusable. */
+/**
+ * Copies the files with stray blocks aside, and then invalidates those blocks. The caller must keep the stale marker
+ * until this resolves, so that an interrupted repair is repeated. The ring's content is unusable afterwards.
+ */
 export async function dropStrayBlocks(lane: RecoveryInput): Promise<void> {
-  // The copies that are set aside are those of whole files.
+  // Read the flushed blocks too, because `copy` saves whole files from the ring.
   const input = { ...lane, readsAll: true };
   const strays = await inSlices(strayBlocks(input, await loadSlots(input)));
   if (strays.length === 0) return;
-  // The search has changed the ring.
+  // Load the files again, because the search has changed their images in the ring.
   await loadSlots(input);
   const copies = [...new Set(strays.map(({ slotSequence }) => slotSequence))].map((slotGeneration) =>
     copy(input, slotGeneration),
   );
   invalidate(input, strays.slice(1));
-  // Last, because it may be what shows that there are two runs.
+  // Invalidate the first stray block last. It may be the only sign of two sessions, which a repeated repair needs.
   invalidate(input, strays.slice(0, 1));
   warn(
     'ERR_MILLRACE_WAL_GAP',
@@ -41,7 +46,9 @@ export async function dropStrayBlocks(lane: RecoveryInput): Promise<void> {
   );
 }
 
-/** Corruption without a sign of a second run is corruption, and is left to recovery. */
+/**
+ * Returns the stray blocks. Without a sign of a second session it returns none, and recovery reports any corruption.
+ */
 function* strayBlocks(input: RecoveryInput, slots: readonly LoadedSlot[]): Sliced<FoundBlock[]> {
   const { flushed } = input;
   const bySlot = slots.map(({ blocks }) => blocks);
@@ -60,13 +67,14 @@ function* strayBlocks(input: RecoveryInput, slots: readonly LoadedSlot[]): Slice
   );
   const end = Math.min(gap, (seam?.last.blockSequence ?? Infinity) + 1);
   const kept = new Set(blocks.filter(({ blockSequence }) => blockSequence < end));
-  // Every run starts by continuing the manifest, so a gap in the first block has another cause.
+  // Every session begins at the offsets that the manifest has, so a gap in the very first block has another cause.
   if (end === Infinity || kept.size === 0) return [];
   return found.filter((block) => !kept.has(block)).sort((left, right) => left.slotSequence - right.slotSequence);
 }
 
 /**
- * The first block whose offsets no corruption explains. Expands blocks in the ring, and overwrites corruption there.
+ * Returns the sequence of the first block with a gap in its offsets that no corruption explains, or `Infinity`. It runs
+ * a trial salvage, which changes the images in the ring.
  */
 function* firstGap(input: RecoveryInput, slots: readonly LoadedSlot[]): Sliced<number> {
   try {
@@ -78,7 +86,10 @@ function* firstGap(input: RecoveryInput, slots: readonly LoadedSlot[]): Sliced<n
   }
 }
 
-/** Within one run, a block that is missing takes up both a sequence and room. */
+/**
+ * Whether the next valid block after `last` has a sequence that the same session cannot have written there. If
+ * corruption separates the two, at least one sequence is missing, and each missing block takes at least a page.
+ */
 function isMisnumberedAfter(last: FoundBlock, found: readonly FoundBlock[]): boolean {
   const next = found.find(
     ({ slotSequence, position }) => slotSequence === last.slotSequence && position >= endOf(last),
@@ -93,7 +104,7 @@ function hasHeaderAfter(input: RecoveryInput, last: FoundBlock): boolean {
   return endOf(last) < image.length && claimedSlotGeneration(image, endOf(last), input) === last.slotSequence;
 }
 
-/** `NaN` if the block's first frame has no time. */
+/** Returns the timestamp of the block's first frame, or `NaN` if that frame has none. */
 function timeOf(input: RecoveryInput, { slotSequence, position }: FoundBlock): number {
   return readFrameHeader(viewOf(imageOf(input, slotSequence)), position + BLOCK_HEADER_BYTES).timestamp || NaN;
 }
@@ -107,8 +118,8 @@ function imageOf({ ring, geometry }: RecoveryInput, slotGeneration: number): Uin
 }
 
 /**
- * Copies a slot file out of the WAL's folder, which a change of geometry removes. The name depends on the content, so
- * that a repair that was interrupted does not replace its first copy.
+ * Copies a slot file to the parent of the WAL's folder, because a change of geometry removes that folder. The copy's
+ * name depends on its content, so repeating an interrupted repair does not replace the first copy.
  */
 function copy(input: RecoveryInput, slotGeneration: number): string {
   const { fileSystem, directory, lane, geometry } = input;

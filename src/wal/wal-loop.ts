@@ -1,6 +1,11 @@
 /**
- * The life of the WAL worker: write what is closed, else sleep until the doorbell rings. It blocks on purpose: a commit
- * through the thread pool of libuv costs 70-120 us more than a blocking call.
+ * The loop of the WAL worker, which writes closed blocks and answers requests, or else sleeps until the doorbell rings.
+ * It makes blocking calls on purpose: a commit through libuv's thread pool takes 70 to 120 µs longer.
+ *
+ * With few appends in flight, the worker spins briefly before it sleeps, which costs about as much CPU time as the
+ * wake-up that it saves. Without spinning, the rate with one or eight appends in flight is up to a tenth lower, for 3%
+ * less CPU time. The application's thread does not poll for acknowledgements. That would raise the rate by about a
+ * seventh, but an append's CPU time by half, and the p99 with one in flight by a third.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
@@ -20,7 +25,7 @@ import type { CompressorLink } from './handover.ts';
 import type { ChangeReply, ChangeRequest, WalReply, WalRequest, WalWorkerData } from './messages.ts';
 import { type LaneAssignment, WalWriter } from './writer.ts';
 
-/** How long the worker sleeps at most before it looks for messages. */
+/** The worker sleeps for at most this many milliseconds before it looks for messages and checks the store's lock. */
 const SLEEP_MAX = 1_000;
 
 export interface WalPort {
@@ -29,7 +34,7 @@ export interface WalPort {
   send(reply: WalReply): void;
 }
 
-/** Serves lanes step by step, and tells what becomes of them. The first failure ends it. */
+/** Drives a `WalWriter` step by step, and reports the outcomes through `send`. The first failure ends the service. */
 export class WalService {
   readonly #writer: WalWriter;
   readonly #send: (reply: WalReply) => void;
@@ -47,12 +52,14 @@ export class WalService {
     this.#send = send;
   }
 
-  /** It was stopped, or has failed. */
+  /** Whether the service was stopped or has failed. */
   get ended(): boolean {
     return this.#ended;
   }
 
-  /** `optional`: without descriptors the lane is refused, and the service goes on. */
+  /**
+   * Starts to serve a lane. If file descriptors run out, an `optional` lane is refused, and any other ends the service.
+   */
   add(lane: LaneAssignment, optional = false): void {
     this.#attempt(() => {
       try {
@@ -71,8 +78,8 @@ export class WalService {
   }
 
   /**
-   * Writes what is closed, once, or else grows a file, and takes a step of an erasure. Returns whether there may be
-   * more to do.
+   * Commits the closed blocks, or grows a file if there are none. Then it takes one step of the erasure, if one is
+   * running. Returns whether there may be more to do.
    */
   step(): boolean {
     let wrote = false;
@@ -83,17 +90,20 @@ export class WalService {
     return wrote || (this.#erasure !== undefined && !this.#ended);
   }
 
-  /** Returns the milliseconds until the next call is due. */
+  /** Closes blocks that appending threads have left open for too long. Returns the milliseconds until the next call. */
   closeParked(): number {
     return this.#writer.closeParked();
   }
 
-  /** Fails if the lock or a slot file is gone. Called when idle too, as the main thread may be too busy to poll. */
+  /**
+   * Ends the service if the store's lock or a slot file is gone. The worker checks that even when it is idle, because
+   * the main thread may be too busy to check.
+   */
   check(fence: Fence): void {
     this.#attempt(() => fence.checkLease());
   }
 
-  /** Writes all that is closed, and ends. */
+  /** Writes all closed blocks, closes the files and ends the service. */
   stop(): void {
     this.#attempt(() => {
       this.#writer.drain();
@@ -129,8 +139,8 @@ export class WalService {
 }
 
 /**
- * Runs until it is told to stop, or something fails. Without a `clock` it sleeps as soon as nothing is left, and tells
- * nobody how long commits take.
+ * Runs the worker until it is told to stop or fails, and returns true if it stopped cleanly. Without a `clock`, it does
+ * not spin before it sleeps, and does not time its commits.
  */
 export async function runWal(
   data: WalWorkerData,
@@ -165,7 +175,8 @@ export async function runWal(
     if (fence !== undefined) service.check(fence);
     const wrote = service.step();
     const wait = service.closeParked();
-    // The compressor may have the lane.
+    // The worker has just closed a block itself. Ring the doorbell, because the compressor may have to process it
+    // first.
     if (wait === 0) doorbell.ring();
     const request = service.ended ? undefined : port.receive();
     if (request === undefined) {
@@ -180,7 +191,10 @@ export async function runWal(
   return isStopped;
 }
 
-/** Never throws: whoever asked decides what a failure stops. */
+/**
+ * Changes a file of the store outside the WAL, so that the application's thread need not block. It returns any error in
+ * the reply, because the requester decides whether that failure stops the store.
+ */
 function makeChange(fileSystem: FileSystem, { change, fence: expected }: ChangeRequest): ChangeReply {
   const fence = new Fence(expected);
   try {

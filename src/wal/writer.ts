@@ -1,6 +1,39 @@
 /**
- * The WAL writer: batch, account, write and sync, notify. It serves a list of lanes and knows blocks and frames'
- * offsets, but no memtable, no stream object and no segment. Runs in the WAL worker, or step by step in a simulation.
+ * The WAL makes appends durable long before a flush stores them in a segment. A sync is slow, so all streams share it:
+ * one thread, the WAL worker, writes whatever was appended during its previous write.
+ *
+ * A *frame* holds consecutive records of one stream, a tracking update or a truncation. A *block* holds frames under
+ * one checksum, takes whole pages of 4 KiB, and is numbered within its lane by its *block sequence*. Slots are reused
+ * in turn. Each use is a *slot generation*, numbered by its *slot sequence*, and overwrites the same *slot file*. A
+ * *position* counts bytes from the start of a slot or its file. A lane's *geometry* is the number and size of its
+ * slots.
+ *
+ * An append becomes durable in this order:
+ *
+ * 1. The appending thread encodes frames into the ring and *closes* the block, which hands it to the WAL worker. It
+ *    rings the *doorbell*, a shared counter on which the worker sleeps (`wal-loop.ts`).
+ * 2. Under a backlog, the worker lets the compressor thread go first (`handover.ts`). That thread compresses groups of
+ *    frames, called *pieces*, into an *area*: spare ring memory that belongs to one slot generation.
+ * 3. `WalWriter` checks the offsets, adds the checksums, and writes and syncs the closed blocks together. That is a
+ *    *commit*.
+ * 4. It publishes in shared memory how many blocks are durable, and the appending thread acknowledges them.
+ *
+ * Between commits, the worker extends files with zeros (`growing-file.ts`) and erases flushed blocks (`eraser.ts`).
+ *
+ * After a crash, `recovery.ts` reads each file into its slot. It finds the valid blocks in this *image* (`scan.ts`),
+ * and then the *log*: the unbroken sequence of unflushed blocks (`log-walk.ts`). It drops a *torn write*, which only
+ * partly reached the disk, but refuses corruption unless the user asks for a *salvage* (`salvage.ts`). A *shutdown
+ * marker* is a file which says that a lane has nothing to recover.
+ *
+ * These invariants hold:
+ *
+ * - A lane has at most one write in flight, within one slot. So only its last write can be torn.
+ * - Nothing in a write is acknowledged until all of it is durable, and no write touches a durable, unflushed block.
+ * - Each block records its *write start*, the position at which its write began. All earlier bytes of the slot
+ *   generation were durable by then.
+ * - A failed write or sync stops all lanes and is never retried, because nobody knows what the disk then holds.
+ *
+ * A *coded error* is a `MillraceError`. `docs/internals/formats/wal.md` has the stored format.
  */
 import { join } from 'node:path';
 import { assert } from '../base/assert.ts';
@@ -34,9 +67,9 @@ import type { FenceData } from '../base/fence.ts';
 import { isShortage } from '../base/descriptors.ts';
 
 const QUAD_BYTES: number = Float64Array.BYTES_PER_ELEMENT;
-/** Milliseconds of waiting that are worth a page and a write. */
+/** The milliseconds for which a block may stay parked, since closing it early costs an extra page and write. */
 const PAGE_TIME = 3;
-/** Of a commit's time, at most so many milliseconds are added to that. */
+/** The duration of a commit is added to `PAGE_TIME`, up to this many milliseconds. */
 const COMMIT_WAIT_MAX = 7;
 
 /** What the writer needs to serve a lane: plain data that survives `postMessage`. */
@@ -47,11 +80,11 @@ export interface LaneAssignment {
   readonly memory?: object | undefined;
   readonly geometry: RingGeometry;
   readonly start: LaneStart;
-  /** Next offset by stream id, after recovery; of all lanes, with the first one that is added. */
+  /** The next offset of each stream after recovery, by stream id. The first lane that is added supplies it for all. */
   readonly nextOffsets: Float64Array;
-  /** The store's lock; of all lanes, with the first one. */
+  /** Lets the worker check that this process still holds the store's lock. The first lane supplies it for all. */
   readonly fence?: FenceData | undefined;
-  /** The store is temporary, so its writes are not synced. The first lane says it for all. */
+  /** Whether the store is temporary, so that its writes are not synced. The first lane decides this for all. */
   readonly isTemporary?: boolean;
 }
 
@@ -60,9 +93,9 @@ export interface WalTarget {
   readonly fileSystem: FileSystem;
   /** Directory of the slot files, which exist. */
   readonly directory: string;
-  /** Tells producers how long commits take. */
+  /** Times the commits, so that the writer can tell the appending threads how long one takes. */
   readonly clock?: Clock | undefined;
-  /** Default: no block is compressed. */
+  /** Without this link to the compressor thread, no block is compressed. */
   readonly compressor?: CompressorLink | undefined;
 }
 
@@ -71,10 +104,11 @@ interface Batch {
   readonly from: number;
   readonly length: number;
   readonly isCompressed: boolean;
+  /** The place of the first block after this write. */
   readonly behind: BlockPlace;
 }
 
-/** One lane: a cursor over its blocks, and its files. */
+/** Writes the closed blocks of one lane to its slot files, in order. */
 class LaneWriter implements WrittenLane {
   readonly parked: ParkedWatch;
   readonly #assignment: LaneAssignment;
@@ -82,13 +116,13 @@ class LaneWriter implements WrittenLane {
   readonly #words: LaneWords;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
-  /** Shared memory is filled element by element: wide ones are faster. */
+  /** The ring as 8-byte elements. V8 fills shared memory element by element, so wide elements zero it faster. */
   readonly #quads: Float64Array;
   readonly #checksum: RangeChecksum;
   readonly #offsets: OffsetCheck;
   readonly #eraser: SlotEraser;
   readonly #files: GrowingFile[] = [];
-  /** By slot index: the slot generation last written since the lane was added, and what it takes of the file. */
+  /** By slot index, the slot generation that this writer last wrote to the file, and the ranges that it wrote. */
   readonly #written: { readonly slotSequence: number; readonly ranges: FileRange[] }[] = [];
   readonly #handover: Handover | undefined;
   /** The first block that is not written. */
@@ -134,21 +168,20 @@ class LaneWriter implements WrittenLane {
     if (written !== undefined) return written.slotSequence > flushed.slotSequence ? written.ranges : [];
     const { geometry, start } = this.#assignment;
     if (flushed.blockSequence >= start.blockSequence - 1) return [];
-    // Recovered slot generations await their flush: their files stay as recovery has judged them.
+    // Slot generations from before this opening still await their flush. If this file may hold one, all of it is
+    // needed.
     const recovered = slotIndex + Math.floor((start.slotSequence - 1 - slotIndex) / geometry.slots) * geometry.slots;
     return recovered > flushed.slotSequence ? [{ from: FIRST_BLOCK_POSITION, to: geometry.slotBytes }] : [];
   }
 
-  /** How writes become durable here. */
   get mode(): SlotWriteHandle['mode'] {
     return this.#files[0]?.mode ?? 'buffered';
   }
 
   /**
-   * Writes all closed, contiguous blocks of the current slot, up to `WRITE_BYTES_MAX`, in one call, makes them durable,
-   * and publishes that. Returns the bytes written; 0 when nothing was closed. After it throws, the lane is dead:
-   * nothing is retried and the file is never written again, because after a failed sync nobody knows what the disk
-   * holds.
+   * Writes the closed blocks of the current slot in one call of up to `WRITE_BYTES_MAX`, makes them durable, and tells
+   * the appending thread. Returns the bytes written, or 0 if no block was ready. After it throws, the caller must never
+   * write this lane again.
    */
   step(): number {
     const closed = this.#words.closedBlocks(this.#next.block);
@@ -174,12 +207,14 @@ class LaneWriter implements WrittenLane {
     return length;
   }
 
-  /** One step of growth of the file that is being filled. Returns whether one was due. Throws as `step` does. */
+  /**
+   * Extends the current slot's file by one step, if it needs that. Returns whether it did, and throws as `step` does.
+   */
   growAhead(): boolean {
     const { slotSequence, position } = this.#next;
     const slotIndex = slotIndexOf(this.#assignment.geometry, slotSequence);
     const file = this.handleOf(slotIndex);
-    // Until its first write, the file may hold a slot generation that awaits its flush.
+    // Before the first write of this slot generation, the file may still hold an older one that awaits its flush.
     if (position === FIRST_BLOCK_POSITION || file.isGrown) return false;
     return this.#words.slotEnd(slotIndex, slotSequence) === NOT_ENDED && file.growAhead(position);
   }
@@ -193,12 +228,12 @@ class LaneWriter implements WrittenLane {
     this.#handover?.stop();
   }
 
-  /** Tells the producer how long it waits for a small commit, in milliseconds. */
+  /** Tells the appending thread how many milliseconds a small commit takes. */
   tellCommitTime(milliseconds: number): void {
     this.#words.publishCommitTime(milliseconds);
   }
 
-  /** Tells the producer that nothing more will become durable. */
+  /** Tells the appending thread that no further block will become durable. */
   fail(): void {
     this.#words.publishFailed();
   }
@@ -208,8 +243,10 @@ class LaneWriter implements WrittenLane {
   }
 
   /**
-   * Accounts for and seals the blocks of the next write, which are all raw or all compressed. Compressed ones follow
-   * each other in the file from where the first belongs, and leave the rest of their place as it was.
+   * Selects the blocks of the next write, checks their offsets and adds their checksums. The blocks are either all
+   * uncompressed or all compressed. Compressed blocks are written back to back, from the position of the first. The
+   * next write still begins where they would have ended uncompressed, so reuse of slots and recovery need no special
+   * rules. The file keeps its old bytes in between.
    */
   #batch(writable: number, end: number): Batch {
     const { slotSequence, position: writeStart } = this.#next;
@@ -235,7 +272,10 @@ class LaneWriter implements WrittenLane {
     return { from, length, isCompressed: first !== undefined, behind: { block, slotSequence, position } };
   }
 
-  /** Returns the bytes of the block at `at`, which goes to `position` in the file. */
+  /**
+   * Zeroes the padding of the block at ring index `at`, and adds its write start and checksum. The block will be
+   * written to `position` in the file. Returns its size with the padding.
+   */
   #seal(at: number, writeStart: number, position: number): number {
     const payloadBytes = payloadBytesAt(this.#view, at);
     const payload = at + BLOCK_HEADER_BYTES;
@@ -279,9 +319,9 @@ export class WalWriter {
   readonly #lanes: LaneWriter[] = [];
   readonly #commitTime = new CommitTime();
   readonly #eraser: SlotEraser;
-  /** One for all lanes: a stream may move from lane to lane, and goes on where it ended. */
+  /** All lanes share the check, because a stream that moves to another lane continues its offsets there. */
   #offsets: OffsetCheck | undefined;
-  /** What a step threw: every later step throws the same, and no file is touched again. */
+  /** The error of the first step that failed. Every later step throws it again without touching a file. */
   #failure: { readonly error: unknown } | undefined;
 
   constructor(target: WalTarget) {
@@ -297,14 +337,15 @@ export class WalWriter {
     try {
       lane.open();
     } catch (error) {
-      // Such a lane may be added again: it must not be marked as failed.
+      // The process is out of file descriptors. The lane may be added again later, so remove it before `fail` can mark
+      // it.
       if (isShortage(error)) this.#lanes.pop()?.close();
       throw error;
     }
     return lane;
   }
 
-  /** One step of every lane. Returns the bytes written; 0 when all are idle. */
+  /** Makes at most one commit for each lane. Returns the bytes written, or 0 if no lane had a block ready. */
   step(): number {
     return this.#unlessFailed(() => {
       const begun = this.#target.clock?.monotonic();
@@ -316,8 +357,9 @@ export class WalWriter {
   }
 
   /**
-   * As `ParkedWatch.look`, for all lanes. A block that is closed sooner than a commit takes makes the rest of its turn
-   * wait for two commits.
+   * Closes the blocks that have stayed parked for too long (see `ParkedWatch`), and returns the milliseconds until the
+   * next call is due. The wait includes the time of a commit: if a block were closed sooner, later appends of the same
+   * turn of the event loop would wait for its commit and then for their own.
    */
   closeParked(): number {
     const now = this.#target.clock?.monotonic();
@@ -327,7 +369,7 @@ export class WalWriter {
     return wait;
   }
 
-  /** One step of growth, for a moment without commits. Returns whether one was due. */
+  /** Extends one slot file by a step while there is nothing to commit. Returns whether any file needed that. */
   growAhead(): boolean {
     return this.#unlessFailed(() => this.#lanes.some((lane) => lane.growAhead()));
   }
@@ -342,18 +384,21 @@ export class WalWriter {
     }
   }
 
-  /** Writes all that is closed. It waits only for a block that the compressor is at. */
+  /** Writes all closed blocks. It ends compression first, so it waits only for blocks already being compressed. */
   drain(): void {
     for (const lane of this.#lanes) lane.stopCompressing();
     while (this.step() > 0 || this.#lanes.some((lane) => lane.waits));
   }
 
-  /** The steps that erase the lanes, to be taken between those of `step`. Lanes with unflushed blocks were added. */
+  /**
+   * Returns the steps that erase the lanes, which the caller takes between calls of `step`. Every lane that has
+   * unflushed blocks must have been added, or they would be erased too.
+   */
   erase(lanes: readonly LaneErasure[]): Iterator<void, void> {
     return this.#eraser.erase(lanes);
   }
 
-  /** A block waits for the commits of all lanes, which come one after the other. */
+  /** Times a step over all lanes as one commit, because a block may have to wait for each lane's write in turn. */
   #timed(bytes: number, begun: number): void {
     this.#commitTime.note(bytes, (this.#target.clock?.monotonic() ?? 0) - begun);
     for (const lane of this.#lanes) lane.tellCommitTime(this.#commitTime.estimate);

@@ -35,9 +35,9 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
   {
     name: 'erasure skips what it cannot read',
     file: ERASER,
-    source: `a write may repair a bad sector.
+    source: `Overwriting them may repair a bad sector.
     return false;`,
-    replacement: `a write may repair a bad sector.
+    replacement: `Overwriting them may repair a bad sector.
     return true;`,
     breaks: ERASED,
     caughtBy: test('wal/eraser', 'overwrites what it cannot read'),
@@ -101,9 +101,9 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
   {
     name: 'growth counted before its zeros are durable',
     file: GROWING,
-    source: `only a sync checks.
+    source: `the journal has not failed.
       this.file.syncSync();`,
-    replacement: `only a sync checks.`,
+    replacement: `the journal has not failed.`,
     breaks: 'a power loss never leaves a file that looks truncated',
     caughtBy: test('wal/growing-file', 'at any step of growth loses nothing: direct false, never'),
   },
