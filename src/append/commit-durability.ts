@@ -19,14 +19,7 @@ interface Entry {
 }
 
 /** What a commit made of a stream's run: what to add to its local offsets, which may be `DUPLICATE`, or its error. */
-export type RunOutcome = (
-  | {
-      readonly shift: number;
-    }
-  | {
-      readonly refused: MillraceError;
-    }
-) & {
+export type RunOutcome = ({ readonly shift: number } | { readonly refused: MillraceError }) & {
   /** First local offset of the run. */
   readonly localOffset: number;
 };

@@ -1,7 +1,7 @@
 /** Places the frames that are no records. Each function returns false when the ring is full. */
+import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
 import type { FrameAppender, WritableStreamState } from './frame-appender.ts';
-import { beyondEnd } from './lane-errors.ts';
 
 /** Tracking frames that enter the log together, in one turn. */
 export interface TrackingSource {
@@ -36,4 +36,12 @@ export function placeTruncation(
   stream.epoch = epoch;
   placed(epoch);
   return true;
+}
+
+function beyondEnd(nextOffset: number, end: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_OFFSET_OUT_OF_RANGE',
+    `cannot truncate after offset ${nextOffset - 1}: the stream's next offset is ${end}`,
+    { details: { nextOffset, end } },
+  );
 }

@@ -98,7 +98,8 @@ export function measureGroup(
 export function measureRanges({ bytes, ranges }: ValueRanges, context: GroupContext): number {
   let sum = 0;
   for (let at = 0; at < ranges.length; at += 2) {
-    const [start, end] = [ranges[at] as number, ranges[at + 1] as number];
+    const start = ranges[at] as number;
+    const end = ranges[at + 1] as number;
     assert(start <= end && end <= bytes.length, 'a value lies in its memory');
     if (end - start > context.maxRecordBytes) throw recordTooLarge(end - start, context.maxRecordBytes);
     sum += recordBytes(0, end - start);
@@ -126,14 +127,17 @@ export function measureStaged(records: StagedRecords, context: GroupContext): Gr
 
 /** A tighter bound of the bytes, for a batch, which is refused beyond its limit. */
 export function stagedBatchBytes(records: StagedRecords, context: GroupContext): number {
-  let [frames, left, stretch] = [0, 0, new TimeStretches()];
+  let frames = 0;
+  let left = 0;
+  let stretch = new TimeStretches();
   records.visit(({ words }, at, index) => {
     const size = recordBytes(0, contentBytes(words, at));
     const timestamp = timeOf(records.times, index, context.now);
     stretch.add(timestamp);
     // At most one frame begins among records that are close in time and fill no more than half a frame.
     if (size > left || stretch.breaks > 0) {
-      [left, stretch] = [FRAME_BYTES_TARGET / 2, new TimeStretches()];
+      left = FRAME_BYTES_TARGET / 2;
+      stretch = new TimeStretches();
       stretch.add(timestamp);
       frames += 1;
     }

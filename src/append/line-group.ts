@@ -34,7 +34,8 @@ export class LineGroup implements RecordGroup {
   }
 
   #count({ ranges, length }: ValueRanges, maxRecordBytes: number): void {
-    let [userBytes, framedBytes] = [0, 0];
+    let userBytes = 0;
+    let framedBytes = 0;
     for (let at = 0; at < ranges.length; at += 2) {
       const bytes = (ranges[at + 1] as number) - (ranges[at] as number);
       if (bytes > maxRecordBytes) throw recordTooLarge(bytes, maxRecordBytes);

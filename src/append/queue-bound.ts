@@ -2,6 +2,7 @@
  * How much may wait for room in a ring. A slot that is sealed early to save memory withholds the rest of its room.
  * That may wait on top of `maxQueuedBytes`, so that the seal refuses no append that the whole slot would have taken.
  */
+import { MillraceError } from '../errors/millrace-error.ts';
 
 /** A waiting call counts with an upper bound of its size, which is at most so many times what it takes in the ring. */
 const OVERCOUNT_MAX = 4;
@@ -31,4 +32,13 @@ export class QueueBound {
     this.#excusedBytes += bytes;
     this.#ringBytes += stagedBytes > 0 ? stagedBytes : bytes / OVERCOUNT_MAX;
   }
+}
+
+export function queueFull(queued: number, limit: number): MillraceError {
+  return new MillraceError(
+    'ERR_MILLRACE_QUEUE_FULL',
+    `the ring is full and ${queued} bytes of appends are queued: await earlier appends, or raise ` +
+      `wal.maxQueuedBytes (${limit})`,
+    { details: { queuedBytes: queued, maxQueuedBytes: limit } },
+  );
 }

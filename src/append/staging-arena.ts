@@ -65,9 +65,12 @@ export class StagingArena {
   }
 
   /** Copies `bytes` of records from another arena. */
-  copy({ chunk, at }: StagingCursor, bytes: number): void {
-    for (let [source, from, left] = [chunk, at, bytes]; left > 0;) {
-      if (from === source.end) [source, from] = [required(source.next, 'the records are staged'), 0];
+  copy({ chunk: source, at: from }: StagingCursor, bytes: number): void {
+    for (let left = bytes; left > 0;) {
+      if (from === source.end) {
+        source = required(source.next, 'the records are staged');
+        from = 0;
+      }
       const part = Math.min(left, source.end - from);
       const { memory, end } = this.extend(part);
       from += source.memory.bytes.copy(memory.bytes, end - part, from, from + part);

@@ -10,6 +10,8 @@ import { LaneWords } from './lane-words.ts';
 
 const KEPT_MAX = 4;
 const STEP_BYTES: number = 64 * KIB;
+/** The work of checking and zeroing one step, in the units of `Sliced`: roughly microseconds. */
+const STEP_WORK = 16;
 
 export class SpareRings {
   /** Oldest first. */
@@ -36,7 +38,7 @@ export class SpareRings {
         const step = new Uint8Array(ring, at, Math.min(STEP_BYTES, end - at));
         // Writing to a page that was never written would make it take memory.
         if (zeros.compare(step, 0, step.length, 0, step.length) !== 0) step.set(zeros.subarray(0, step.length));
-        yield 16;
+        yield STEP_WORK;
       }
     }
     this.#spare.push(new WeakRef(ring));

@@ -1,7 +1,7 @@
 /** A sender that drops what the store refuses. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { queueFull } from '../../src/append/lane-errors.ts';
+import { queueFull } from '../../src/append/queue-bound.ts';
 import { ManualClock } from '../../src/base/clock.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { HeldPublishers } from '../../src/publishers/held-publishers.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { queueFull } from '../../src/append/lane-errors.ts';
+import { queueFull } from '../../src/append/queue-bound.ts';
 import { type RefusalOwner, refusalsOf, RefusedIds } from '../../src/publishers/refused-ids.ts';
 import { PUBLISHERS_MAX } from '../../src/limits/limits.ts';
 import { coded } from '../support/test-store.ts';
