@@ -1,6 +1,7 @@
 /**
- * Who waits for which block. A block has one promise, and the promise of each append is derived from it: that takes no
- * resolving functions, and reactions run in the order in which they were added, which is log order.
+ * Tracks which appends wait for which block to become durable. A block has one promise, and each append's promise is
+ * derived from it with `then`. So an append allocates no resolving functions, and appends are answered in log order,
+ * because `then` callbacks run in the order in which they were added.
  */
 import { assert } from '../base/assert.ts';
 import { capture, captured } from '../base/promise-ends.ts';
@@ -8,7 +9,7 @@ import { capture, captured } from '../base/promise-ends.ts';
 type Resolve = (offset: number) => void;
 type Reject = (error: unknown) => void;
 
-/** Consecutive appends that have promises already. They share one reaction. */
+/** Consecutive appends that made their own promises while they were queued. One `then` callback settles them all. */
 interface Callbacks {
   readonly resolves: Resolve[];
   readonly rejects: Reject[];
@@ -20,7 +21,10 @@ class BlockAcks {
   readonly #durable = new Promise<number>(capture);
   readonly resolve: Resolve = captured.resolve;
   readonly reject: Reject = captured.reject;
-  /** Only where an offset does not follow the one before: the number of the append, and its offset. */
+  /**
+   * Pairs of an append's index in the block and its offset. A pair is stored only if the offset is not the previous
+   * append's plus one.
+   */
   readonly #jumps: number[] = [];
   #added = 0;
   #lastAdded = -1;
@@ -45,6 +49,7 @@ class BlockAcks {
     offsets.push(offset);
   }
 
+  /** Returns the offset of the next append that `add` registered. It runs once for each, in order. */
   #take(): number {
     const jump = this.#jump;
     if (jump === this.#jumps.length || this.#jumps[jump] !== this.#taken++) return (this.#lastTaken += 1);
@@ -67,7 +72,7 @@ class BlockAcks {
   }
 }
 
-/** A published block: what waits for it, and how far the log reaches once it is durable. */
+/** A closed block, with the appends that wait for it and the log position of its end. */
 interface PendingBlock {
   readonly nextBlock: number;
   readonly logEnd: number;
@@ -77,25 +82,25 @@ interface PendingBlock {
 export class AckQueue {
   #open: BlockAcks | undefined;
   readonly #pending: PendingBlock[] = [];
-  /** One past the last published block, and the log position of its end. */
+  /** The sequence number after that of the last closed block. `#logEnd` is the log position of that block's end. */
   #nextBlock: number;
   #logEnd: number;
-  /** One past the last durable block. */
+  /** The sequence number after that of the last durable block. */
   #durableBlocks: number;
 
-  /** `nextBlock` and `logEnd`: where the log begins. */
+  /** The log begins with the block numbered `nextBlock`, at the log position `logEnd`. */
   constructor(nextBlock: number, logEnd: number) {
     this.#nextBlock = nextBlock;
     this.#logEnd = logEnd;
     this.#durableBlocks = nextBlock;
   }
 
-  /** One past the last published block. */
+  /** The sequence number after that of the last closed block. */
   get nextBlock(): number {
     return this.#nextBlock;
   }
 
-  /** One past the last block that was settled. */
+  /** The sequence number after that of the last block whose appends were resolved. */
   get durableBlocks(): number {
     return this.#durableBlocks;
   }
@@ -105,12 +110,12 @@ export class AckQueue {
     return (this.#open ??= new BlockAcks()).add(offset);
   }
 
-  /** As `add`, for an append that has its promise already. */
+  /** Like `add`, for an append that already has a promise. */
   push(resolve: Resolve, reject: Reject, offset: number): void {
     (this.#open ??= new BlockAcks()).push(resolve, reject, offset);
   }
 
-  /** The open block was published: it carries all entries so far. */
+  /** Notes that the open block was closed. All appends added since the previous block wait for this one. */
   publish(nextBlock: number, logEnd: number): void {
     assert(nextBlock === this.#nextBlock + 1, 'blocks are published one after the other');
     assert(logEnd >= this.#logEnd, 'the end of the log never goes back');
@@ -120,14 +125,14 @@ export class AckQueue {
     this.#open = undefined;
   }
 
-  /** Whether a published block is not durable yet. */
+  /** Whether some closed block is not durable yet. */
   get hasPendingBlocks(): boolean {
     return this.#pending.length > 0;
   }
 
   /**
-   * Resolves every append in blocks before `nextBlock`, one microtask later. Returns the log position up to which the
-   * log is durable; `undefined` when no published block became durable.
+   * Resolves the appends of all blocks before `nextBlock`, one microtask later. Returns the log position up to which
+   * the log is now durable, or `undefined` if no further block became durable.
    */
   settle(nextBlock: number): number | undefined {
     assert(nextBlock <= this.#nextBlock, 'only published blocks are durable');

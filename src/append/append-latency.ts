@@ -1,6 +1,6 @@
 /**
- * What appends take until they are durable. Those of a tick count from its beginning, and those in one block are
- * measured together: a clock reading for each would cost a good part of the append itself.
+ * Measures how long appends take to become durable. Reading the clock for each append would cost a good part of the
+ * append itself. So the appends of a tick share its start time, and those of a block share one end time.
  */
 import type { Clock } from '../base/clock.ts';
 import { LatencyHistogram } from '../metrics/latency-histogram.ts';
@@ -13,19 +13,19 @@ export class AppendLatency {
   readonly histogram: LatencyHistogram = new LatencyHistogram();
   readonly #clock: Clock;
   readonly #settleDurable: (settle: Settle) => void;
-  /** Of the block's earlier ticks, in pairs: when each began, and its appends. */
+  /** Two numbers for each earlier tick of the open block: the tick's start time, and the count of its appends. */
   #earlier: number[] = [];
-  /** Whose appends are counted. */
+  /** The tick whose appends `#appends` counts. */
   #tick: Tick | undefined;
   #appends = 0;
 
-  /** `settleDurable`: settles once the block that `measure` is called for is durable. */
+  /** `settleDurable` must call the `resolve` that it is given once the block that is closing is durable. */
   constructor(clock: Clock, settleDurable: (settle: Settle) => void) {
     this.#clock = clock;
     this.#settleDurable = settleDurable;
   }
 
-  /** An append that came in `tick` is in the log. */
+  /** Counts an append that was called in `tick` and has now been placed. */
   placed(tick: Tick): void {
     if (tick !== this.#tick) {
       this.#endTick();
@@ -34,7 +34,7 @@ export class AppendLatency {
     this.#appends += 1;
   }
 
-  /** Measures those counted so far, before others that became durable later are counted with them. */
+  /** Called as a block closes. Records the latency of the appends counted so far once that block is durable. */
   measure(): void {
     this.#endTick();
     const ticks = this.#earlier;
@@ -47,7 +47,7 @@ export class AppendLatency {
     this.#settleDurable({ resolve, reject: ignore });
   }
 
-  /** `resolve`, and the latency of an append that came at `since`. */
+  /** Wraps `resolve`, so that it also records the latency of an append that was called at the time `since`. */
   timed(resolve: (offset: number) => void, since: number): (offset: number) => void {
     return (offset) => {
       this.histogram.record(this.#clock.monotonic() - since);

@@ -1,4 +1,8 @@
-/** Appends to several streams that enter the log in one block, and so become durable together, or not at all. */
+/**
+ * An atomic batch: appends to several streams that enter the log in one block. The block's checksum makes a crash keep
+ * all of them or none, so a batch needs no commit marker, but it must fit one slot. Its conditions are checked as it
+ * enters the ring, so they also hold if it had to wait.
+ */
 import { assert } from '../base/assert.ts';
 import { alignUp } from '../base/bytes.ts';
 import { ADVICE } from '../errors/advice.ts';
@@ -19,7 +23,7 @@ export interface NamedStreamState extends WritableStreamState {
 
 export interface BatchAppend {
   readonly stream: NamedStreamState;
-  /** Snapshots with bytes of their own: they may wait for room. */
+  /** Copies that share no memory with the caller, because the batch may have to wait for room. */
   readonly records: readonly RecordInput[] | StagedRecords;
   /** The offset that the first record must get. */
   readonly expectedOffset: number | undefined;
@@ -28,22 +32,34 @@ export interface BatchAppend {
 /** Writes one tracking frame into the batch's block. */
 export type WriteTracking = (stream: WritableStreamState, content: Uint8Array) => void;
 
-/** Decides one batch: in its turn where the lane assigns offsets, at the commit where the coordinator does. */
+/**
+ * Accepts or refuses one batch, and writes its consumer offsets. With a WAL, it decides in the batch's turn. In a
+ * diskless store, the coordinator decides at the commit, and the judge reports the result.
+ */
 export interface BatchJudge {
-  /** An upper bound of the tracking frames that `placed` writes. */
+  /** An upper bound on the bytes of the tracking frames that `placed` writes. */
   readonly trackingBytes: number;
-  /** Asked in its turn, and again whenever it had to wait for room. With a refusal, nothing is written. */
+  /**
+   * Returns the error that refuses the batch, if any, and nothing is then written. It is called in the batch's turn,
+   * and again after each wait for room.
+   */
   refusal(): MillraceError | undefined;
-  /** Its records are in the open block, each append in frames of its own, from these offsets of the lane on. */
+  /**
+   * Called when the batch's records are in the open block, each append in frames of its own. `firstOffsets` has the
+   * offset that the lane gave to each append's first record.
+   */
   placed(firstOffsets: readonly number[], writeTracking: WriteTracking): void;
-  /** Called once it is durable. Returns the first offset of each append; throws if the commit refused it. */
+  /**
+   * Called once the batch is durable. Returns the first offset of each append, or throws if the commit refused the
+   * batch.
+   */
   outcome(firstOffsets: number[]): number[] | Promise<number[]>;
-  /** Called last on the judge of a batch with consumer offsets, whatever became of it. */
+  /** Called last for a batch with consumer offsets, whether the batch succeeded or failed. */
   ended?(): void;
 }
 
 export class AtomicBatch {
-  /** An upper bound of what it takes in the ring. */
+  /** An upper bound on the bytes that the batch takes in the ring, without its entries in feeds. */
   readonly bytes: number;
   readonly appends: readonly {
     readonly stream: WritableStreamState;
@@ -55,7 +71,7 @@ export class AtomicBatch {
   readonly #firstOffsets: number[] = [];
   #refusal: MillraceError | undefined;
 
-  /** Throws when a record cannot be taken, or the batch fits no block. */
+  /** Throws if a record is invalid or too large, or if the batch exceeds the largest block. */
   constructor(appends: readonly BatchAppend[], judge: BatchJudge, producer: RingProducer, context: GroupContext) {
     let bytes = judge.trackingBytes;
     this.appends = appends.map(({ stream, records }) => {
@@ -70,7 +86,7 @@ export class AtomicBatch {
     this.#producer = producer;
   }
 
-  /** Whether it has put anything into the ring. */
+  /** After `place` has returned true: whether the batch wrote anything into the ring. */
   get isWritten(): boolean {
     return this.#refusal === undefined && this.bytes > 0;
   }
@@ -78,10 +94,13 @@ export class AtomicBatch {
   readonly recordsOf = (of: object): number =>
     this.appends.reduce((sum, { stream, group }) => sum + (stream === of ? group.length : 0), 0);
 
-  /** Writes all of it, or refuses it. Returns false, with nothing done, when the ring is full. */
+  /**
+   * Writes the whole batch or notes its refusal, and returns true. Returns false, with nothing written, if the ring is
+   * full.
+   */
   place(appender: FrameAppender, now: number): boolean {
     const producer = this.#producer;
-    // Counted only now, because a feed may have been declared while the batch waited.
+    // The room for feed entries is counted only now, because a feed may have been declared while the batch waited.
     let { bytes } = this;
     for (const { stream, group } of this.appends) if (group.length > 0) bytes += appender.feedRoom(stream);
     const maxBatchBytes = blockPayloadMax(producer.geometry, BLOCK_HEADER_BYTES);
@@ -92,7 +111,8 @@ export class AtomicBatch {
     const block = producer.blockSequence;
     for (const { stream, group } of this.appends) {
       this.#firstOffsets.push(stream.nextOffset);
-      // The limit of a batch counts full frames, and must not change with the compression of a stream.
+      // The batch's size was computed for frames of full size, so that its limit does not depend on a stream's
+      // compression. Small frames would need more headers than were counted.
       const { hasSmallFrames = false } = stream;
       stream.hasSmallFrames = false;
       assert(group.place(appender, stream, 0, now) === group.length, 'a batch has room for its records');
@@ -108,8 +128,9 @@ export class AtomicBatch {
   }
 
   /**
-   * Called once the log is durable up to the batch. A refusal waits for that too: whoever is told of a conflict can
-   * read the records that won, and a crash cannot take them back.
+   * Returns the first offsets, or throws the refusal. The lane calls this once the log is durable up to the batch, even
+   * for a refusal. A caller who is told of a conflict can therefore read the records that won, and a crash cannot undo
+   * them.
    */
   outcome(): number[] | Promise<number[]> {
     if (this.#refusal !== undefined) throw this.#refusal;

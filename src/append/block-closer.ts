@@ -1,6 +1,21 @@
 /**
- * When the open block of a lane goes to the WAL. A block takes whole pages, and in a server each request is a tick of
- * its own, so the ticks of one turn of the event loop share a block. docs/internals/threads.md lists the exceptions.
+ * Decides when a lane's open block is closed and so goes to the WAL. A block takes whole pages of 4 KiB, and in a
+ * server each request is a tick of its own. A block for each request would waste the ring and the WAL, and multiply
+ * flushes. So the ticks of one turn of the event loop share a block, which closes in `setImmediate`. Between the ticks
+ * the block is parked, because a later callback may run for long or never return, and that must not keep earlier
+ * appends off the disk or hold up a trim.
+ *
+ * A lane is *busy* for 100 ms after a turn in which several ticks appended. This class makes three exceptions:
+ * - If the lane is not busy, or the last turn had only one appending tick, the block closes after the turn's first
+ *   tick.
+ * - In a busy lane, a block smaller than a page is *held* while a WAL write is pending, and for one more turn after
+ *   that write's acknowledgements. Without that turn, a few clients settle into two groups, each of which waits for the
+ *   other's sync. A simulated lane holds no block.
+ * - `process.exit()` on the store's thread closes a parked block and waits for the WAL.
+ *
+ * `RingProducer` closes a block earlier if it is full, its slot is sealed, its tick makes many calls, a replica holds
+ * back writes, or an idle WAL worker can start on it (`offer`). The WAL worker closes a block that it finds parked
+ * twice. A diskless lane has no `BlockCloser`, so its blocks close only when they are full or their slot is sealed.
  */
 import { atExit } from '../base/at-exit.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
@@ -8,12 +23,15 @@ import type { Clock } from '../base/clock.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { RingProducer } from '../ring/producer.ts';
 
-/** A lane is busy for so many milliseconds after a turn in which several ticks appended. */
+/** Milliseconds for which a lane is busy after a turn in which several ticks appended. */
 const BUSY_TIME = 100;
 /** Milliseconds that `process.exit()` waits for a write. */
 const EXIT_PATIENCE = 250;
 
-/** Whose lane it is. A `simulated` WAL runs in the lane's thread, and its ring may be reused right after the turn. */
+/**
+ * Says whether the lane belongs to the store's thread, to a producer thread or to a simulated store. A simulated WAL
+ * runs on the lane's own thread, and its ring may be reused right after the turn of the event loop.
+ */
 export type LaneRole = 'store' | 'producer' | 'simulated';
 
 export class BlockCloser {
@@ -22,13 +40,13 @@ export class BlockCloser {
   readonly #role: LaneRole;
   readonly #close: () => void;
   #isInTurn = false;
-  /** Ticks of this turn that have appended, and when the first began. */
+  /** The number of ticks that have appended in this turn of the event loop. `#turnStart` is when the first began. */
   #ticks = 0;
   #turnStart = 0;
-  /** Whether the last turn had one such tick, as sequential appends do. */
+  /** Whether at most one tick appended in the last turn, as when a caller awaits each append. */
   #wasAlone = true;
   #busyUntil = -Infinity;
-  /** The open block waits for the write before it. */
+  /** Whether the open block is held until the pending WAL write ends. */
   #isHeld = false;
   #cancelExit: (() => void) | undefined;
 
@@ -39,7 +57,10 @@ export class BlockCloser {
     this.#close = close;
   }
 
-  /** At a tick's first append, so that the turn ends before any immediate that the caller sets after that. */
+  /**
+   * Called at a tick's first append. It schedules the end of the turn now, so that the block closes before any
+   * `setImmediate` callback that the caller schedules after its append.
+   */
   tickBegan(start: number): void {
     this.#ticks += 1;
     if (this.#isInTurn) return;
@@ -54,16 +75,20 @@ export class BlockCloser {
       this.#close();
       return;
     }
-    // The WAL worker ends with the store's thread, but outlives that of a producer.
+    // Only the store's thread needs an exit hook, because the WAL worker ends with it. When a producer thread exits,
+    // the WAL worker lives on and closes the parked block.
     if (this.#role === 'store') this.#cancelExit ??= atExit(this.#exit);
     this.#producer.park();
   }
 
-  /** A write has ended. The clients that it answers get one turn to join the held block with their next requests. */
+  /**
+   * Called when a WAL write has ended. The clients that it answers get one turn to add their next requests to the held
+   * block.
+   */
   durable(): void {
     if (this.#cancelExit !== undefined && !this.#producer.hasOpenBlock && !this.#isWriting) this.stop();
     if (this.#isHeld) setImmediate(this.#answered);
-    // An append that follows on the answer to the turn's only one is still sequential.
+    // The turn's only tick has been answered, so a further append in this turn is sequential and counts as the first.
     else if (this.#ticks === 1 && !this.#producer.hasOpenBlock && !this.#isWriting) this.#ticks = 0;
   }
 
@@ -71,7 +96,7 @@ export class BlockCloser {
     this.#isHeld = false;
   }
 
-  /** No block waits for the disk any more. */
+  /** Drops the hold and the exit hook, because all blocks are durable or the lane has failed. */
   stop(): void {
     this.#isHeld = false;
     this.#cancelExit?.();

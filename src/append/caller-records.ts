@@ -1,6 +1,13 @@
 /**
- * Reads the list that a caller gave to `appendMany`, once and before any state changes. Plain values run no user code,
- * so they go straight into the ring. Anything else may: such a list is staged as it is read.
+ * Reads the list that a caller gave to `appendMany`, once and before any state changes. Reading a record object can run
+ * a getter or a proxy, which may itself append or overwrite a buffer. So a list with such objects is staged as it is
+ * read, which is cheaper than checking each record for getters. Plain strings and buffers run no user code, and go
+ * straight into the ring.
+ *
+ * A single append's key and headers are encoded before it touches the ring, for the same reason.
+ *
+ * Each getter is read once, and buffers are copied afterwards. So a getter must not overwrite a buffer that was passed
+ * directly in the same call, or depend on another getter.
  */
 import { isProxy } from 'node:util/types';
 import type { KeyField } from '../record/header-format.ts';
@@ -19,7 +26,7 @@ import { toTimestamp } from '../units/values.ts';
 import type { GroupInput } from './record-group.ts';
 import { StagedRecords } from './staged-records.ts';
 
-/** Calls `append` with the records, which are valid until it returns. Throws when one of them cannot be taken. */
+/** Calls `append` with the records, which are valid until it returns. Throws if a record is invalid or too large. */
 export function withCallerRecords<T>(
   records: RecordList<GivenRecord>,
   maxRecordBytes: number,
@@ -39,7 +46,7 @@ export function withCallerRecords<T>(
   return append(read as RecordValue[]);
 }
 
-/** The first `readCount` records are in `read` already. */
+/** Stages all records. The first `readCount` come from `read`, so that no element of `records` is read twice. */
 function withCopies<T>(
   records: readonly GivenRecord[],
   read: readonly GivenRecord[],
@@ -58,7 +65,7 @@ function withCopies<T>(
   }
 }
 
-/** Each record is copied before the next is made, which may reuse its memory. */
+/** Stages each record before it asks the iterator for the next, because the iterator may reuse the record's memory. */
 function withIterated<T>(records: Iterable<GivenRecord>, maxRecordBytes: number, append: (group: GroupInput) => T): T {
   const staged = new StagedRecords();
   try {
@@ -78,7 +85,7 @@ function stage(staged: StagedRecords, record: GivenRecord, maxRecordBytes: numbe
   const key = snapshotKeyField(record);
   const timestamp = toTimestamp(record.timestamp);
   if (timestamp !== undefined) checkTimestamp(timestamp);
-  // Last, so that no getter runs between reading the value and copying it.
+  // The value is read last, so that no getter runs between reading it and copying it.
   staged.add(key, checkedValue(key, record.value, maxRecordBytes), timestamp);
 }
 

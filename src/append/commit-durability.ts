@@ -1,7 +1,7 @@
 /**
- * Durable when committed: without a WAL an append is acknowledged when its object is in the store and the coordinator
- * has assigned its offset. Entries wait by slot generation; records carry local offsets until the commit says where
- * their run went.
+ * Acknowledges the appends of a diskless store. An append is durable once the object with its records is stored and the
+ * coordinator has committed it, so appends wait for their slot generation, not their block. Until then, records have
+ * *local offsets*, which this process counts. The commit tells how far each run's real offsets are shifted from them.
  */
 import { assert, AssertionError } from '../base/assert.ts';
 import { capture, captured } from '../base/promise-ends.ts';
@@ -9,32 +9,39 @@ import { MillraceError } from '../errors/millrace-error.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import { type Durability, type DurabilityObserver, DurableWaits, type GroupSplit, isDuplicate } from './durability.ts';
 
+/** A call that waits for a commit. A `streamId` of 0 means that it only waits, and needs no offset. */
 interface Entry {
   readonly resolve: (offset: number) => void;
   readonly reject: (error: unknown) => void;
   readonly streamId: number;
-  /** Counted by this process. */
+  /** The local offset of the call's first record. */
   readonly offset: number;
   readonly splits: GroupSplit[] | undefined;
 }
 
-/** What a commit made of a stream's run: what to add to its local offsets, which may be `DUPLICATE`, or its error. */
+/**
+ * The result of a commit for one run: the `shift` to add to its local offsets, or the error that refused it. The shift
+ * is `DUPLICATE` if another process had already stored the records.
+ */
 export type RunOutcome = ({ readonly shift: number } | { readonly refused: MillraceError }) & {
   /** First local offset of the run. */
   readonly localOffset: number;
 };
 
-/** By stream id, in the order of their offsets. Runs of deleted streams and of refused batches are left out. */
+/**
+ * The outcomes of each stream's runs, by stream id and in offset order. Runs of deleted streams and of refused batches
+ * are left out.
+ */
 export type RunOutcomes = ReadonlyMap<number, readonly RunOutcome[]>;
 
 export class CommitDurability implements Durability {
   readonly #observer: DurabilityObserver;
   readonly #waits = new DurableWaits();
-  /** Of the slot generation that is open. */
+  /** The calls that wait for the open slot generation. */
   #open: Entry[] = [];
   readonly #sealed = new Map<number, { readonly entries: readonly Entry[]; readonly logEnd: number }>();
   #lastSealed = -1;
-  /** Of the last commits, newest first: an append that is spread over several begins in an earlier one. */
+  /** The outcomes of the last commits, newest first. Older ones are kept because a large append may span several. */
   readonly #outcomes: RunOutcomes[] = [];
   #durableEnd = 0;
   #failure: Error | undefined;
@@ -47,7 +54,7 @@ export class CommitDurability implements Durability {
     return this.#durableEnd;
   }
 
-  /** Whether records wait that are not part of a batch. */
+  /** Whether any append that is not part of an atomic batch waits for its commit. */
   get hasAppends(): boolean {
     const slotGenerations = [...this.#sealed.values(), { entries: this.#open }];
     return slotGenerations.some(({ entries }) => entries.some(({ streamId }) => streamId !== 0));
@@ -74,7 +81,7 @@ export class CommitDurability implements Durability {
     // A closed block is still in memory only: nothing becomes durable before its slot generation is committed.
   }
 
-  /** The open slot generation ended at `logEnd`: its entries wait for its commit. */
+  /** Notes that the open slot generation was sealed at `logEnd`. Its calls now wait for its commit. */
   sealed(slotSequence: number, logEnd: number): void {
     assert(slotSequence > this.#lastSealed, 'slot generations are sealed in log order');
     this.#lastSealed = slotSequence;
@@ -82,9 +89,9 @@ export class CommitDurability implements Durability {
     this.#open = [];
   }
 
-  /** A slot generation is committed, or holds nothing to commit. */
+  /** Settles the calls of a slot generation that has been committed, or that held nothing to commit. */
   committed(slot: SealedSlot, outcomes: RunOutcomes): void {
-    // A commit that was under way at the failure may still succeed. Its appends were rejected then.
+    // A commit that was under way when the lane failed may still succeed, but `fail` has already rejected its appends.
     if (this.#failure !== undefined) return;
     const sealed = this.#sealed.get(slot.slotSequence);
     assert(sealed !== undefined, 'a slot generation is sealed before it is committed');
@@ -94,14 +101,18 @@ export class CommitDurability implements Durability {
     this.#durableEnd = logEnd;
     this.#outcomes.unshift(outcomes);
     for (const entry of entries) settle(entry, this.#outcomeOf(entry));
-    // Appends enter the ring one after the other: once one has ended in this slot, none that waits began before it.
+    // Appends enter the ring one after the other. If one ended in this slot generation, no append that still waits
+    // began in an earlier one, so the older outcomes can go.
     if (entries.length > 0) this.#outcomes.length = 1;
     this.#waits.settle(this.#durableEnd);
     this.#observer.waiting(this.#open.length > 0 || this.#sealed.size > 0);
     this.#observer.durable();
   }
 
-  /** Of the entry's first run, unless a later one was refused or deleted. Fills the entry's splits. */
+  /**
+   * Returns the outcome of the run in which the call's records begin, and fills the call's `splits`. If a later run of
+   * the call was refused, it returns that outcome, and if the stream was deleted, `undefined`.
+   */
   #outcomeOf({ streamId, offset, splits }: Entry): RunOutcome | undefined {
     for (const outcomes of this.#outcomes) {
       const runs = outcomes.get(streamId) ?? [];
@@ -112,10 +123,11 @@ export class CommitDurability implements Durability {
         continue;
       }
       if ('refused' in outcome) return outcome;
-      // In one slot generation, only the front of an append can be duplicates. If all of it is, this split lies beyond
-      // its end.
+      // Within a slot generation, only the first records of an append can be duplicates, and the next run has the rest.
+      // If all are duplicates, the split that is added below lies beyond the append's end and has no effect.
       const rest = isDuplicate(outcome.shift) ? runs[at + 1] : undefined;
-      // A conflict takes all of a publisher's records in a run, so one that follows duplicates is another append's.
+      // A conflict refuses all of a publisher's records in a run. So a conflict that follows duplicates belongs to
+      // another append, and must not fail this one.
       if (rest !== undefined && 'refused' in rest && rest.refused.code !== 'ERR_MILLRACE_CONFLICT') return rest;
       if (rest !== undefined && 'shift' in rest) {
         splits?.unshift({ index: rest.localOffset - offset, offset: rest.localOffset + rest.shift });
@@ -144,7 +156,10 @@ export class CommitDurability implements Durability {
   }
 }
 
-/** Index of the last run that starts at or before `offset`; 0 for an append that began in an earlier commit. */
+/**
+ * Returns the index of the last run that starts at or before `offset`. If none does, because the append began in an
+ * earlier commit, it returns 0.
+ */
 function runAt(runs: readonly RunOutcome[], offset: number): number {
   let low = 0;
   let high = runs.length;
@@ -156,7 +171,7 @@ function runAt(runs: readonly RunOutcome[], offset: number): number {
   return low;
 }
 
-/** Entries without a stream are barriers. */
+/** Resolves or rejects one call. A call without a stream only waited for the commit, and resolves with 0. */
 function settle(entry: Entry, outcome: RunOutcome | undefined): void {
   if (outcome === undefined) {
     if (entry.streamId === 0) entry.resolve(0);

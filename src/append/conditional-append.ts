@@ -5,14 +5,17 @@ import { copyRecord, plainRecord } from '../record/record-snapshot.ts';
 import type { BatchAppend, BatchJudge, NamedStreamState } from './atomic-batch.ts';
 import type { Lane } from './lane.ts';
 
-/** Who decides conditions. */
+/** What a conditional append needs from its store or producer to check the expected offset. */
 export interface Judges {
-  /** Where this process lets a stream go on; below every offset if the coordinator assigns them at the commit. */
+  /**
+   * Tells the next offset that this process would assign in a stream. It is -1 if the coordinator assigns offsets at
+   * the commit, and so matches no expected offset.
+   */
   readonly tail: { assignedEnd(stream: NamedStreamState): { readonly nextOffset: number } };
   judge(appends: readonly BatchAppend[]): BatchJudge;
 }
 
-/** As `Lane.append`, at `expectedOffset` or not at all. */
+/** Like `Lane.append`, but stores the record only if it gets `expectedOffset`. */
 export function appendAt(
   judges: Judges,
   lane: Lane,
@@ -23,7 +26,8 @@ export function appendAt(
   timestamp: number | undefined,
   signal?: AbortSignal,
 ): Promise<number> {
-  // With nothing ahead of it, a record gets the stream's next offset even if it has to wait for room.
+  // If no call is queued, the record gets the stream's next offset even if it has to wait for room. So the condition
+  // can be checked now, and a plain append is enough.
   if (!lane.hasQueue && judges.tail.assignedEnd(stream).nextOffset === expectedOffset) {
     return lane.append(stream, value, key, timestamp, signal);
   }
@@ -31,7 +35,7 @@ export function appendAt(
   return appendManyAt(judges, lane, { stream, records, expectedOffset }, true, signal);
 }
 
-/** A batch of one append. `bounded`: whether a full queue refuses it. */
+/** Appends the records as an atomic batch of one append. If `bounded` is set, a full queue refuses the batch. */
 export function appendManyAt(
   judges: Judges,
   lane: Lane,

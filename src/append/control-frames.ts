@@ -1,13 +1,19 @@
-/** Places the frames that are no records. Each function returns false when the ring is full. */
+/**
+ * Places the frames that hold no records: tracking updates and truncations. Both `place` functions return false if the
+ * ring is full, and the lane calls them again later.
+ */
 import { MillraceError } from '../errors/millrace-error.ts';
 import { FRAME_KIND } from '../record/frame-format.ts';
 import type { FrameAppender, WritableStreamState } from './frame-appender.ts';
 
-/** Tracking frames that enter the log together, in one turn. */
+/** Supplies tracking frames that enter the log one after the other, with no other call in between. */
 export interface TrackingSource {
-  /** The next frame's content; `undefined` when there is none left. Asked as its turn comes, not before. */
+  /**
+   * Returns the next frame's content, or `undefined` if none is left. The lane asks only when the call's turn has come.
+   * If the ring is full, it asks again later without calling `placed`.
+   */
   next(): Uint8Array | undefined;
-  /** The frame of the last `next` is in the log. */
+  /** Called when the content that `next` last returned is in the log. */
   placed(): void;
 }
 

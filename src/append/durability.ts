@@ -1,15 +1,28 @@
-/** How the appends of a lane become durable, and who is told. */
+/**
+ * Tells callers when their appends are durable. `WalDurability` does so for a lane with a WAL, and `CommitDurability`
+ * for a diskless one.
+ *
+ * `WalDurability` waits with `Atomics.waitAsync` on the counter of durable blocks that the WAL worker keeps in shared
+ * memory. Such a wait does not keep a process alive, so the lane tells its owner while appends are pending, and the
+ * owner references the WAL worker for that time.
+ */
 import { nextTick } from '../base/event-loop.ts';
 import type { LaneWords } from '../ring/lane-words.ts';
 import { AckQueue } from './ack-queue.ts';
 
-/** Where a group continues in another object: its records from `index` on have the offsets from `offset` on. */
+/**
+ * A jump in the offsets of a group, as when a diskless store commits it in two objects. The group's records from
+ * `index` on have the offsets from `offset` on.
+ */
 export interface GroupSplit {
   readonly index: number;
   readonly offset: number;
 }
 
-/** In place of the offset of a published record that another process stored first. Adding to it does not change it. */
+/**
+ * Stands for the offset of a published record that another process stored first. It is `NaN`, so that it survives
+ * arithmetic on offsets.
+ */
 export const DUPLICATE: number = NaN;
 
 export function isDuplicate(offset: number): boolean {
@@ -26,11 +39,11 @@ export interface Durability {
   /** Log position up to which everything is durable. */
   readonly durableEnd: number;
   /**
-   * Adds an append whose last byte is in the block that is open now. If its offsets may not be consecutive, `splits`
-   * is filled, in order, before it resolves.
+   * Registers an append whose last byte is in the open block, and resolves with its first offset once it is durable. If
+   * its offsets turn out not to be consecutive, `splits` is filled, in order, before that.
    */
   add(streamId: number, offset: number, splits?: GroupSplit[]): Promise<number>;
-  /** As `add`, for an append that has its promise already. */
+  /** Like `add`, for an append that already has a promise. */
   push(
     resolve: (offset: number) => void,
     reject: (error: unknown) => void,
@@ -38,20 +51,26 @@ export interface Durability {
     offset: number,
     splits?: GroupSplit[],
   ): void;
-  /** The open block was published. */
+  /**
+   * Called when the open block has been closed. `nextBlock` numbers the next block, and `logEnd` is where this one
+   * ends.
+   */
   closed(nextBlock: number, logEnd: number): void;
   /** Resolves when everything before `logEnd` is durable; rejects when it never will be. */
   whenDurable(logEnd: number): Promise<void>;
-  /** Nothing more becomes durable: rejects everything that waits and everything to come. */
+  /** Called when nothing more can become durable. Rejects all current waits and all later calls of `whenDurable`. */
   fail(error: Error): void;
 }
 
 export interface DurabilityObserver {
-  /** More of the log is durable. */
+  /** Called when more of the log is durable, and after a failure. */
   durable(): void;
-  /** Whether any append waits for durability. */
+  /** Reports whether any append waits to become durable. */
   waiting(waits: boolean): void;
-  /** What the acknowledgements of a WAL write are to wait for, if anything. It never rejects. */
+  /**
+   * Returns a promise if the acknowledgements of a finished WAL write must be delayed until it resolves. The promise
+   * never rejects.
+   */
   delay?(): Promise<void> | undefined;
 }
 
@@ -61,7 +80,7 @@ interface DurableWait {
   readonly reject: (error: unknown) => void;
 }
 
-/** Those who wait for log positions, in log order. */
+/** Promises that each wait for the log to be durable up to some position, sorted by that position. */
 export class DurableWaits {
   readonly #waits: DurableWait[] = [];
 
@@ -81,12 +100,15 @@ export class DurableWaits {
   }
 }
 
-/** Resolves when more than `seen` blocks are durable, and may when none will be; `undefined` when they are already. */
+/**
+ * Returns a promise that resolves when more than `seen` blocks are durable, or `undefined` if they already are. The
+ * promise may also resolve without progress, as after a failure.
+ */
 export type WaitDurable = (words: LaneWords, seen: number) => Promise<unknown> | undefined;
 
 const waitOnWord: WaitDurable = (words, seen) => words.waitDurable(seen);
 
-/** Durable when the WAL worker says so. */
+/** Acknowledges appends when the WAL worker reports their block as durable. */
 export class WalDurability implements Durability {
   readonly #words: LaneWords;
   readonly #observer: DurabilityObserver;
@@ -98,7 +120,7 @@ export class WalDurability implements Durability {
   #isDelayed = false;
   #failure: Error | undefined;
 
-  /** `nextBlock` and `logEnd`: where the log of the lane begins. */
+  /** The lane's log begins with the block numbered `nextBlock`, at the log position `logEnd`. */
   constructor(
     words: LaneWords,
     nextBlock: number,
@@ -148,10 +170,11 @@ export class WalDurability implements Durability {
     this.#observer.durable();
   }
 
-  /** Takes over what the WAL worker has published. */
+  /** Reads how many blocks the WAL worker has made durable, and resolves the appends in them. */
   poll(): void {
     const { durableBlocks, nextBlock } = this.#acks;
-    // It may have written a parked block that is still open here.
+    // The WAL worker may have closed and written a parked block that this thread still counts as open. That block is
+    // left for a later poll.
     const logEnd = this.#acks.settle(Math.min(this.#words.durableBlocks(durableBlocks), nextBlock));
     if (logEnd === undefined) return;
     this.#durableEnd = logEnd;

@@ -32,7 +32,10 @@ export function offsetConflict(stream: string, expected: number, actual: number)
   );
 }
 
-/** Where streams would end after the appends; the conflict if one of them does not start where it expects to. */
+/**
+ * Returns the next offset that each stream would have after the appends, or a conflict error if an append would not
+ * start at its expected offset.
+ */
 export function endsAfter(appends: readonly BatchAppend[]): Map<WritableStreamState, number> | MillraceError {
   const ends = new Map<WritableStreamState, number>();
   for (const { stream, records, expectedOffset } of appends) {
@@ -44,7 +47,9 @@ export function endsAfter(appends: readonly BatchAppend[]): Map<WritableStreamSt
   return ends;
 }
 
-/** For a batch without consumer offsets, in a lane that assigns offsets. */
+/**
+ * Returns a judge that only checks expected offsets. It suits a batch without consumer offsets in a store with a WAL.
+ */
 export function conditionsJudge(appends: readonly BatchAppend[]): BatchJudge {
   return {
     trackingBytes: 0,

@@ -1,6 +1,10 @@
 /**
- * Indexes the frames of a lane for the store's feeds. Each block ends with the pages for its own records, so a crash
- * keeps both or neither, and positions follow the order of the log.
+ * Adds a lane's records to the indexes of the store's feeds. A feed's *index* is a hidden stream. An *entry* in it
+ * points at consecutive records of one stream, and a *page* is a frame of the index that holds entries.
+ *
+ * The tap notes an entry for each frame of a stream that is in a feed, and ends each block with the pages for that
+ * block's records. So a crash keeps both the records and their entries or neither, and a feed's positions follow the
+ * order of the log.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
@@ -14,36 +18,39 @@ import { BLOCK_HEADER_BYTES } from '../ring/block-format.ts';
 import { blockPayloadMax } from '../ring/geometry.ts';
 import type { RingProducer } from '../ring/producer.ts';
 
-/** The most that a frame adds to its block for each feed of its stream. */
+/** The most bytes that a frame adds to its block for each feed of its stream: an entry, and a new page to hold it. */
 const FEED_ROOM: number = PAGE_FRAMING_BYTES + ENTRY_BYTES_MAX;
 
-/** A stream as the tap sees it. */
+/** The part of a stream's state that `FeedTap` uses. */
 export interface TappedStream {
   readonly streamId: number;
   readonly name?: string;
   nextOffset: number;
   readonly epoch: number;
   userBytes: number;
-  /** Kept by the tap. */
+  /** The feeds that the stream is in, which `FeedTap` caches here. */
   membership?: Membership | undefined;
 }
 
 export interface TappedFeed extends FeedDescription {
   index: TappedStream;
-  /** Those that are in no page yet. */
+  /** The entries that have not been written to a page yet. */
   entries: FeedEntries;
-  /** While older records are being indexed, the entries of new ones only gather. */
+  /**
+   * Set while a new feed's older records are being indexed. Entries for new records then stay in `entries`, and get no
+   * pages when their block closes.
+   */
   isDeferred: boolean;
 }
 
-/** Shared by all streams that are in the same feeds. */
+/** A set of feeds. All streams that are in exactly these feeds share one such object. */
 export interface Membership {
   readonly feeds: readonly TappedFeed[];
-  /** A feed was added or removed since. */
+  /** Whether a feed has been added or removed since `feeds` was computed. */
   isStale: boolean;
 }
 
-/** A feed as it was before its entries went into pages. */
+/** The state of a feed before `closing` wrote its pages, which `retract` restores. */
 interface Unpaged {
   readonly feed: TappedFeed;
   readonly index: TappedStream;
@@ -59,15 +66,15 @@ export class FeedTap {
   readonly #memory: FrameMemory;
   readonly #memtable: Memtable;
   readonly #clock: Clock;
-  /** By ascending length of their prefixes. */
+  /** The store's feeds, sorted by the length of their prefixes, shortest first. */
   #feeds: readonly TappedFeed[] = NO_FEEDS;
-  /** By the last of their feeds, whose prefix implies the others. */
+  /** Each membership, by its feed with the longest prefix. That prefix determines the membership's other feeds. */
   readonly #memberships = new Map<TappedFeed | undefined, Membership>();
-  /** Those of the open frame. */
+  /** The feeds that the open frame's stream is in. */
   #entered: readonly TappedFeed[] = NO_FEEDS;
-  /** Those with entries for the open block. */
+  /** The feeds that need pages at the end of the open block. */
   readonly #due: TappedFeed[] = [];
-  /** Of the last `closing`. */
+  /** What is needed to undo the last call of `closing`. */
   readonly #unpaged: Unpaged[] = [];
 
   constructor(ring: SharedArrayBuffer, producer: RingProducer, memtable: Memtable, clock: Clock) {
@@ -91,7 +98,10 @@ export class FeedTap {
     this.#change(this.#feeds.filter(({ index }) => index.streamId !== indexId));
   }
 
-  /** The index of a feed was opened as a stream. That state takes over, wherever the index ends by now. */
+  /**
+   * If `opened` is a feed's index, which has just been opened as a stream, the tap uses that state object from now on.
+   * It gives the object the index's current end.
+   */
   adopt(opened: TappedStream): void {
     const feed = this.#feeds.find(({ index }) => index.streamId === opened.streamId);
     if (feed === undefined) return;
@@ -103,7 +113,10 @@ export class FeedTap {
     return this.#feeds.filter(({ prefix }) => isInFeed(streamName, prefix));
   }
 
-  /** What consecutive records of the stream add to their block at most, however many frames they take. */
+  /**
+   * The most bytes that feed entries add to a block for consecutive records of the stream, however many frames the
+   * records take.
+   */
   roomFor(stream: TappedStream): number {
     return this.isIdle ? 0 : FEED_ROOM * this.#feedsOf(stream).length;
   }
@@ -113,12 +126,15 @@ export class FeedTap {
     return bytes + this.roomFor(stream) <= blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES);
   }
 
-  /** The room to reserve for a group. Its entries count like its framing: if they overfill a slot, it is divided. */
+  /**
+   * Returns the room to reserve for `bytes` of frames and their entries, but at most the largest block. If the entries
+   * make a group exceed that, the group is divided between blocks.
+   */
   blockFor(stream: TappedStream, bytes: number): number {
     return Math.min(bytes + this.roomFor(stream), blockPayloadMax(this.#producer.geometry, BLOCK_HEADER_BYTES));
   }
 
-  /** As the producer's `reserve` for the stream's next frame. It also sets aside the room for the frame's entries. */
+  /** Like `RingProducer.reserve`, for the stream's next frame. It also sets aside room for the frame's entries. */
   reserve(stream: TappedStream, bytes: number): number {
     const producer = this.#producer;
     const feeds = this.#feedsOf(stream);
@@ -130,7 +146,7 @@ export class FeedTap {
     return start;
   }
 
-  /** The frame of the last `reserve` is complete. */
+  /** Notes the entries for the frame that `reserve` last made room for, which is now complete. */
   finished(streamId: number, firstOffset: number, count: number, epoch: number): void {
     for (const feed of this.#entered) {
       if (feed.entries.length === 0 && !feed.isDeferred) this.#due.push(feed);
@@ -138,7 +154,10 @@ export class FeedTap {
     }
   }
 
-  /** The open block is about to be closed or parked, and has its withheld room back. */
+  /**
+   * Writes the pages of the open block, which is about to be closed or parked. The producer has just given back the
+   * room that `reserve` set aside for them.
+   */
   closing(): void {
     if (this.#unpaged.length > 0) this.#unpaged.length = 0;
     for (let feed = this.#due.pop(); feed !== undefined; feed = this.#due.pop()) {
@@ -157,7 +176,10 @@ export class FeedTap {
     return this.#memtable.retractable >= this.#unpaged.length && this.#unpaged.every(isRetractable);
   }
 
-  /** Undoes the last `closing`, whose pages are still the end of the open block. */
+  /**
+   * Undoes the last `closing`, so that a parked block can take more records. The pages that it wrote must still be the
+   * end of the open block.
+   */
   retract(): void {
     for (let last = this.#unpaged.pop(); last !== undefined; last = this.#unpaged.pop()) {
       this.#memtable.retract(last.index.streamId);
@@ -168,7 +190,10 @@ export class FeedTap {
     }
   }
 
-  /** No frame may be open. Returns false, with nothing written, when the ring is full. */
+  /**
+   * Writes one page to the feed's index. No frame may be open. Returns false, with nothing written, if the ring is
+   * full.
+   */
   writePage({ index }: TappedFeed, page: EntryRange): boolean {
     const producer = this.#producer;
     const start = producer.reserve(roomOf(page));
@@ -182,7 +207,7 @@ export class FeedTap {
   }
 
   #change(feeds: readonly TappedFeed[]): void {
-    // An open frame would take further records under the old membership.
+    // The block is closed first, because its open frame would otherwise take more records for the old set of feeds.
     this.#producer.closeBlock();
     this.#feeds = feeds;
     this.#entered = NO_FEEDS;
@@ -205,7 +230,7 @@ function isRetractable({ feed, index, entries }: Unpaged): boolean {
   return feed.index === index && entries <= PAGE_ENTRIES_MAX;
 }
 
-/** By how much the stream's next frame may lengthen the pages of the open block. */
+/** Returns the most bytes that the stream's next frame adds to the pages of the open block. */
 function growthBy({ streamId, nextOffset, epoch }: TappedStream, feeds: readonly TappedFeed[]): number {
   let bytes = 0;
   for (const { entries, isDeferred } of feeds) {

@@ -1,6 +1,12 @@
 /**
- * Puts records into the ring as frames. Consecutive records of one stream share a frame, so a record costs 12 bytes and
- * no index entry; a record of another stream, a distant timestamp or a full frame starts the next one.
+ * Writes records into the ring as frames. Consecutive records of one stream share a frame, so a record costs a header
+ * of 12 bytes and no entry in the memtable. A record of another stream or publisher, a distant timestamp or a full
+ * frame starts the next frame. The frame that takes records is *open*, and its header is written when it ends.
+ *
+ * Encoding a string takes a native call of about 70 ns, or 2 ns for each character in JavaScript, and a key, two
+ * headers and a value are six strings. So `join` collects up to 64 short text records, which are then called *joined*,
+ * and `writeJoined` encodes them in one call. Strings cannot change, so this is as safe as copying them at once.
+ * Without it, consecutive records with a key or headers cost the appending thread about a fifth more.
  */
 import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET, KEY_BYTES_MAX, SMALL_CHUNK_BYTES } from '../limits/limits.ts';
@@ -32,41 +38,56 @@ import { publisherExtensionBytes, writePublisherExtension } from '../record/trac
 import type { FeedTap } from './feed-tap.ts';
 import { contentBytes, type StagingCursor } from './staging-arena.ts';
 
-/** A stream's state on the writing side. Owned by the thread of its lane. */
+/** The state of a stream that appends need. Only the thread of the stream's lane uses it. */
 export interface WritableStreamState {
   readonly streamId: number;
   readonly name?: string;
-  /** Its `retention.maxAge`, which timestamps are checked against. */
+  /** The stream's `retention.maxAge`. The lane warns of a timestamp that is older than this. */
   maxAge?: number | undefined;
-  /** Whether it has `compression: 'lz4'`. A chunk holds whole frames, so small chunks need small frames. */
+  /**
+   * Whether the stream has `compression: 'lz4'`, which asks for small chunks. A chunk holds whole frames, so the frames
+   * must be small too.
+   */
   hasSmallFrames?: boolean;
   /** Offset of the next record. */
   nextOffset: number;
-  /** Without a WAL: records that `nextOffset` counts although their batch was refused, or still may be. */
+  /**
+   * In a diskless store, the number of records that `nextOffset` counts although their batch was refused or still may
+   * be.
+   */
   unconfirmedRecords?: number;
   epoch: number;
   /** User bytes appended since the store was opened. */
   userBytes: number;
   /** Bytes of tracking frames and publishers' tags appended since the store was opened. */
   trackingBytes: number;
-  /** Its open frame has been extended, so `join` is worth a try. */
+  /**
+   * Whether the stream's open frame has taken a second record, so that the next text record is worth passing to `join`.
+   */
   joinsText?: boolean;
 }
 
-/** Who publishes a record, and under which id: the frame carries the id of its last record. */
+/** The publisher of a record and the record's publishing id. A frame stores only the id of its last record. */
 export interface PublisherTag {
   /** UTF-8 of the publisher's reference. */
   readonly reference: Uint8Array;
   publishingId: number;
-  /** Set as a record is written: whether it went into the frame of the one before. */
+  /**
+   * `FrameAppender` sets this as it writes a record: whether the record went into the same frame as the previous one.
+   */
   sharesFrame?: boolean;
 }
 
-/** Ends of frames are padded to 8 while records are padded to 4. */
+/** The extra bytes that a frame's end may need, because records are padded to 4 bytes but frames to 8. */
 const FRAME_PADDING = 4;
-/** Behind a longer key field, the upper bound for a short text could exceed the smallest slot. */
+/**
+ * If key and headers are longer than this, a text value is measured exactly. With the usual estimate, a valid record
+ * could seem too large for the smallest slot.
+ */
 const ESTIMATED_KEY_BYTES_MAX = 32 * 1024;
-/** After text that was not ASCII, and so was written twice, so many frames are written record by record. */
+/**
+ * Joined text that is not ASCII has to be written twice. After that has happened, this many frames do not join text.
+ */
 const UNJOINED_FRAMES = 32;
 assert(FRAME_BYTES_TARGET <= KEY_BYTES_MAX, 'a key that fits an open frame is not too long');
 const DELTA_MAX = 2 ** 31 - 1;
@@ -81,7 +102,10 @@ const NO_RECORDS = {
   extensionBytes: 0,
 } as const;
 
-/** What the header of a frame of records says; one for all frames, since with many streams each record has its own. */
+/**
+ * The fields for the header of a frame of records. One object is reused for all frames, because with many streams each
+ * record has a frame of its own and would allocate one.
+ */
 class RecordFrameFacts implements FrameFacts {
   streamId = 0;
   firstOffset = 0;
@@ -104,11 +128,11 @@ export class FrameAppender {
   readonly #memtable: Memtable;
   readonly #feeds: FeedTap | undefined;
   readonly #facts = new RecordFrameFacts();
-  /** The open frame; `NO_STREAM` when there is none. */
+  /** The stream of the open frame, or `NO_STREAM` if no frame is open. */
   #stream: WritableStreamState = NO_STREAM;
   #start = 0;
   #end = 0;
-  /** The open frame takes no more records once it has reached this index. */
+  /** The open frame takes no more records once its end has reached this index of the ring. */
   #fullAt = 0;
   #firstOffset = 0;
   #timestamp = 0;
@@ -117,11 +141,11 @@ export class FrameAppender {
   #flags = 0;
   #publisher: PublisherTag | undefined;
   #publishingId = 0;
-  /** Of the last frame, while only the parking of its block has ended it. */
+  /** The stream of the last frame, if only `suspend` has ended that frame, so that `#reopen` may continue it. */
   #suspended: WritableStreamState = NO_STREAM;
-  /** Records of the open frame that feeds were told of before it was reopened. */
+  /** How many records of the open frame were reported to the feeds before the frame was reopened. */
   #told = 0;
-  /** Records of the open frame that have their offsets, and belong at `#end`. */
+  /** The joined records. They have their offsets, but are still to be written at `#end`. */
   readonly #run = new TextRun();
   #unjoinedFrames = 0;
 
@@ -133,8 +157,8 @@ export class FrameAppender {
   }
 
   /**
-   * Writes the stream's next record. `room` is at least the bytes of `value`. Returns false, with nothing changed, when
-   * the ring is full. With a `publisher`, its present id is the record's.
+   * Writes the stream's next record. `room` is an upper bound on the bytes of `value`. With a `publisher`, the record
+   * gets that tag's `publishingId`. Returns false, with nothing changed, if the ring is full.
    */
   append(
     stream: WritableStreamState,
@@ -151,8 +175,8 @@ export class FrameAppender {
   }
 
   /**
-   * As `append`, for an unchecked value, but writes it later. Returns false, with nothing appended, unless it is sure
-   * to be valid and extends the open frame.
+   * Gives a text record its offset, and leaves the writing to `writeJoined`. The value need not be checked. Returns
+   * false, with nothing appended, unless the record is sure to be valid and fits the open frame.
    */
   join(
     stream: WritableStreamState,
@@ -181,8 +205,9 @@ export class FrameAppender {
   }
 
   /**
-   * As `append`, for an unchecked key and value, without a copy of the key. Returns false, with nothing appended,
-   * unless the key is ASCII, the value is bytes, and the record is sure to be valid and extends the open frame.
+   * A fast path of `append` that writes a string key straight into the open frame, which saves a third of the call. Key
+   * and value need not be checked. Returns false, with nothing appended, unless the key is ASCII, the value is bytes,
+   * and the record is sure to be valid and fits the open frame.
    */
   extendKeyed(
     stream: WritableStreamState,
@@ -199,7 +224,10 @@ export class FrameAppender {
     return end >= 0;
   }
 
-  /** Returns whether there were any such records. Until they are written, the producer takes their room for free. */
+  /**
+   * Writes the joined records, and returns whether there were any. Until then the producer counts their room as free,
+   * so this must run before anything else takes room in the block.
+   */
   writeJoined(): boolean {
     const run = this.#run;
     if (run.room === 0) return false;
@@ -214,8 +242,8 @@ export class FrameAppender {
   }
 
   /**
-   * Adds the byte values from `index` on to the open frame, for as long as they fit. Returns how many. The records
-   * are checked, and the one before them has just been appended with `timestamp`.
+   * Adds the records from `index` on to the open frame, for as long as they are bare byte values and fit. Returns how
+   * many it added. The caller has checked the records, and has just appended the previous one with `timestamp`.
    */
   extend(records: readonly RecordInput[], index: number, timestamp: number): number {
     const memory = this.#memory;
@@ -245,7 +273,7 @@ export class FrameAppender {
     if (!this.#enter(stream, needed, timestamp, undefined)) return 0;
     const at = this.#end;
     const room = Math.min(this.#fullAt - at, this.#producer.room);
-    // A record may be larger than a frame should be.
+    // A record that exceeds the usual size of a frame is written alone, by `#write`.
     const encoded =
       needed > room
         ? undefined
@@ -260,9 +288,9 @@ export class FrameAppender {
   }
 
   /**
-   * Moves up to `most` staged records into one frame, and the cursor past them. Returns how many; 0, with nothing
-   * changed, when the ring is full. `times`, from `index` on, replace `now` unless they are `NaN`. The ids of a
-   * `publisher` count up from its present one.
+   * Copies up to `most` staged records into one frame, and moves the cursor past them. Returns how many it copied, or
+   * 0, with nothing changed, if the ring is full. The records' timestamps are in `times` from `index` on, where `NaN`
+   * means `now`. With a `publisher`, their ids count up from the tag's `publishingId`.
    */
   appendStaged(
     stream: WritableStreamState,
@@ -341,7 +369,8 @@ export class FrameAppender {
     if (start < 0) return false;
     this.#memory.bytes.set(content, start + FRAME_HEADER_BYTES);
     const { streamId } = stream;
-    // The index of a feed grows when `reserve` closes a block.
+    // `nextOffset` is read only now: if the stream is a feed's index, `reserve` may have closed a block and so appended
+    // to it.
     const offset = kind === FRAME_KIND.tracking ? stream.nextOffset : firstOffset;
     const facts = { ...NO_RECORDS, streamId, firstOffset: offset, epoch, kind };
     const end = finishFrame(this.#memory, start, start + bytes, facts);
@@ -353,25 +382,34 @@ export class FrameAppender {
     return true;
   }
 
-  /** What consecutive records of the stream take in their block besides their frames. */
+  /** The most bytes that feed entries add to a block for consecutive records of the stream. */
   feedRoom(stream: WritableStreamState): number {
     return this.#feeds?.roomFor(stream) ?? 0;
   }
 
-  /** Opens a block that takes `bytes` of the stream's frames, as far as any can; false when the ring is full. */
+  /**
+   * Makes sure that the open block has room for `bytes` of the stream's frames and their feed entries, up to the size
+   * of the largest block. Returns false if the ring is full.
+   */
   makeRoom(stream: WritableStreamState, bytes: number): boolean {
     this.#reopen();
     const framed = alignUp(bytes, FRAME_ALIGNMENT);
     return this.#producer.reserve(this.#feeds?.blockFor(stream, framed) ?? framed) >= 0;
   }
 
-  /** As `finish`, before a block is closed or parked. The next append undoes it, unless `finish` comes first. */
+  /**
+   * Completes the open frame because its block is about to be closed or parked. If the block is parked, the next append
+   * reopens the frame, unless `finish` is called first.
+   */
   suspend(): void {
     this.#suspended = this.#stream;
     if (this.#stream !== NO_STREAM) this.#complete();
   }
 
-  /** Lets the calls of a tick share frames and feed pages although their block is parked between them. */
+  /**
+   * Reopens the suspended frame, and takes back the feed entries that were written after it. The calls of one tick can
+   * thus share a frame although the block is parked between them.
+   */
   #reopen(): void {
     const stream = this.#suspended;
     if (stream === NO_STREAM) return;
@@ -384,7 +422,7 @@ export class FrameAppender {
     this.userBytes -= this.#userBytes;
   }
 
-  /** Completes the open frame's header. */
+  /** Ends the open frame for good, and writes its header. */
   finish(): void {
     if (this.#stream !== NO_STREAM) this.#complete();
     this.#suspended = NO_STREAM;
@@ -419,7 +457,10 @@ export class FrameAppender {
     this.#stream = NO_STREAM;
   }
 
-  /** Makes sure that the open frame takes the record. Returns false when the ring is full. */
+  /**
+   * Makes sure that a frame is open which can take the record, and begins a new one if necessary. Returns false if the
+   * ring is full.
+   */
   #enter(stream: WritableStreamState, needed: number, timestamp: number, publisher: PublisherTag | undefined): boolean {
     if (this.#run.room > 0) this.writeJoined();
     if (this.#suspended !== NO_STREAM) this.#reopen();
@@ -472,7 +513,7 @@ export class FrameAppender {
   }
 }
 
-/** Of staged record `index`. */
+/** Returns the timestamp of the staged record at `index`, or `now` if the record has none. */
 export function timeOf(times: readonly number[] | undefined, index: number, now: number): number {
   const time = times === undefined ? NaN : (times[index] as number);
   return Number.isNaN(time) ? now : time;

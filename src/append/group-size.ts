@@ -1,4 +1,4 @@
-/** Checks the records of one call, and bounds from above what they take in the ring. */
+/** Checks the records of one call, and computes an upper bound on the bytes that they take in the ring. */
 import { keepShape } from '../base/keep-shape.ts';
 import { assert } from '../base/assert.ts';
 import { FRAME_BYTES_TARGET } from '../limits/limits.ts';
@@ -20,28 +20,37 @@ import { timeOf } from './frame-appender.ts';
 import type { StagedRecords } from './staged-records.ts';
 import { contentBytes } from './staging-arena.ts';
 
-/** Frames hold timestamps up to 2^31 ms apart; half of that leaves time for a group to wait in a queue. */
+/**
+ * A record's timestamp can differ from its frame's by up to 2^31 ms. Counting with half of that leaves a margin for the
+ * clock to advance while a group waits in the queue.
+ */
 const TIMESTAMP_SPREAD_MAX: number = 2 ** 30;
 
 export interface GroupContext {
   readonly maxRecordBytes: number;
   /** The timestamp of records that set none. */
   readonly now: number;
-  /** Bytes of the extension that each frame of the group carries. */
+  /** The bytes of the publisher's tag in each frame of the group, or 0 without a publisher. */
   readonly extensionBytes: number;
 }
 
 /** Upper bounds of a group's size. */
 export interface GroupSize {
-  /** As frames: with so much room in a block, all records go into it. */
+  /** The bytes as frames. A block with this much room takes all of the records. */
   readonly bytes: number;
-  /** Of keys, headers and values alone. */
+  /** The bytes of keys, headers and values alone. */
   readonly userBytes: number;
-  /** The smallest timestamp that retention goes by, where records can set one. */
+  /**
+   * The oldest timestamp, for the warning about expired records. Timestamps before 1973 are left out, because retention
+   * ignores them too.
+   */
   readonly oldest?: number | undefined;
 }
 
-/** Divides records into stretches that are close in time. Timestamps start at most one frame in each. */
+/**
+ * Divides records into stretches whose timestamps are close together, and counts the `breaks` between stretches. Within
+ * a stretch, a distant timestamp forces a new frame at most once.
+ */
 class TimeStretches {
   breaks = 0;
   oldest: number = Infinity;
@@ -60,7 +69,7 @@ class TimeStretches {
 
 keepShape(new TimeStretches());
 
-/** Throws when a record cannot be taken. */
+/** Measures a list of records. Throws if a record is invalid or too large. */
 export function measureGroup(
   records: readonly RecordInput[],
   context: GroupContext,
@@ -94,7 +103,7 @@ export function measureGroup(
   };
 }
 
-/** The `bytes` of `measureGroup`, for values that lie together. */
+/** Returns an upper bound on the bytes as frames, for values that are ranges of one buffer. */
 export function measureRanges({ bytes, ranges }: ValueRanges, context: GroupContext): number {
   let sum = 0;
   for (let at = 0; at < ranges.length; at += 2) {
@@ -107,7 +116,7 @@ export function measureRanges({ bytes, ranges }: ValueRanges, context: GroupCont
   return withFrames(sum, 0, context);
 }
 
-/** As `measureGroup`. */
+/** Like `measureGroup`, for staged records. */
 export function measureStaged(records: StagedRecords, context: GroupContext): GroupSize {
   const { length, bytes, userBytes, times } = records;
   records.checkSizes(context.maxRecordBytes);
@@ -125,7 +134,10 @@ export function measureStaged(records: StagedRecords, context: GroupContext): Gr
   };
 }
 
-/** A tighter bound of the bytes, for a batch, which is refused beyond its limit. */
+/**
+ * Returns a tighter bound than `measureStaged` does. An atomic batch needs it, because a batch whose bound exceeds the
+ * limit is refused.
+ */
 export function stagedBatchBytes(records: StagedRecords, context: GroupContext): number {
   let frames = 0;
   let left = 0;
@@ -134,7 +146,8 @@ export function stagedBatchBytes(records: StagedRecords, context: GroupContext):
     const size = recordBytes(0, contentBytes(words, at));
     const timestamp = timeOf(records.times, index, context.now);
     stretch.add(timestamp);
-    // At most one frame begins among records that are close in time and fill no more than half a frame.
+    // The records are divided into series that are close in time and fill at most half a frame. At most one frame
+    // begins within each series, so counting the series bounds the frames.
     if (size > left || stretch.breaks > 0) {
       left = FRAME_BYTES_TARGET / 2;
       stretch = new TimeStretches();
@@ -146,9 +159,13 @@ export function stagedBatchBytes(records: StagedRecords, context: GroupContext):
   return records.bytes + frames * frameOverhead(context);
 }
 
-/** `extraFrames`: those that do not begin because one before is full. */
+/**
+ * Adds the overhead of frames to `bytes` of records. `extraFrames` counts the frames that begin for another reason than
+ * that the previous frame is full.
+ */
 export function withFrames(bytes: number, extraFrames: number, context: GroupContext): number {
-  // Any two neighbouring frames fill more than one target, and a small frame is full at a quarter of it.
+  // Any two neighbouring frames together exceed `FRAME_BYTES_TARGET`, and a stream with small frames fills each to a
+  // quarter of it. So there are at most four frames for each `FRAME_BYTES_TARGET` of records.
   const frames = 2 + Math.ceil((4 * bytes) / FRAME_BYTES_TARGET) + extraFrames;
   return bytes + frames * frameOverhead(context);
 }

@@ -21,13 +21,19 @@ export interface LaneIndex {
 export interface LaneOptions {
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
-  /** What a slot holds unless a batch makes it grow. Default all of it. */
+  /**
+   * The bytes at which a slot is normally full. In a diskless store, only a large atomic batch uses more of the slot.
+   * Defaults to `geometry.slotBytes`.
+   */
   readonly usualSlotBytes?: number;
   readonly identity: LaneIdentity;
-  /** `undefined` without a WAL: nothing is written before the slot generation ends, which closes its last block. */
+  /**
+   * Whose lane this is. It is `undefined` in a diskless store, which need not close blocks early, because nothing is
+   * written before the slot is sealed.
+   */
   readonly role: LaneRole | undefined;
   readonly start: LaneStart;
-  /** Slot generations up to this one are free. */
+  /** The sequence number of the newest slot generation that is free. All older ones are free too. */
   readonly released: number;
   /** The slot generations before `start` that await their flush. Default none. */
   readonly recovered?: readonly SealedSlot[];
@@ -38,13 +44,18 @@ export interface LaneOptions {
   /** Bytes of appends that may wait for a full ring. */
   readonly maxQueuedBytes: number;
   readonly policy: SealPolicy;
-  /** The sealed slot generation that its owner keeps back to flush it with the next. Default none. */
+  /**
+   * The sealed slot generation, if any, that the lane's owner holds back in order to flush it together with the next.
+   */
   readonly held?: Pick<HeldSlotGenerations, 'isEmpty' | 'streams'>;
-  /** How the WAL worker's word is waited for. Default: in shared memory. */
+  /** How the lane waits for the WAL worker to make blocks durable. By default it waits on shared memory. */
   readonly waitDurable?: WaitDurable | undefined;
   /** Streams that readers follow. Default none. */
   readonly followed?: Followed;
-  /** Of the recovered frames before `start`. Its memtable has its own `followed`. Default an empty one. */
+  /**
+   * The index of the frames that recovery found before `start`. If it is given, `followed` is ignored, because its
+   * memtable already has one. By default the lane starts with an empty memtable.
+   */
   readonly index?: LaneIndex;
   /** How appends become durable. Default: when the WAL worker says so. */
   readonly durability?: (observer: DurabilityObserver) => Durability;
@@ -52,14 +63,19 @@ export interface LaneOptions {
 
 /** What a lane tells its owner. */
 export interface LaneObserver {
-  /** A slot generation ended; it is to be flushed. */
+  /** Called when a slot generation has been sealed. The owner must flush it. */
   sealed(slot: SealedSlot, reason: FlushReason): void;
-  /** The held slot generation is to be flushed, although no other has followed it. */
+  /**
+   * Called when the owner must flush the slot generation that it holds back, although no second one has been sealed.
+   */
   heldDue?(): void;
-  /** The slot generation's streams have lengthened its wait. */
+  /**
+   * Called when the open slot has waited for the shortest flush interval, and will wait longer because it has many
+   * streams.
+   */
   extended?(): void;
-  /** More of the log is durable: followers may go on. */
+  /** Called when more of the log is durable, so that followers can read on. */
   durable(): void;
-  /** Whether any append waits: the process must not end meanwhile. */
+  /** Reports whether any append is pending. The owner must keep the process alive for that time. */
   pending(waiting: boolean): void;
 }

@@ -1,6 +1,7 @@
 /**
- * The lines of one `appendLines`, without an object for any of them. They pass through the kernel's memory in pieces,
- * once to be measured and once to be placed, so a group that waits for room holds nothing but its bytes.
+ * The lines of one `appendLines` call, as a group that allocates no object for each line. A WebAssembly routine finds
+ * the ends of lines in pieces of 64 KiB. Each piece is split twice, once to measure it and once to place it, so a group
+ * that waits for room keeps nothing but its bytes.
  */
 import { isSharedArrayBuffer } from 'node:util/types';
 import { flat } from '../base/write-text.ts';
@@ -27,7 +28,7 @@ export class LineGroup implements RecordGroup {
   #bytes = 0;
   #userBytes = 0;
 
-  /** Throws when a line cannot be taken. */
+  /** Throws if the input is neither bytes nor a string, or if a line is too large. */
   constructor(chunk: Uint8Array | string, maxRecordBytes: number) {
     this.#rest = bytesOf(chunk);
     for (const lines of pieces(this.#rest)) this.#count(lines, maxRecordBytes);
@@ -47,7 +48,7 @@ export class LineGroup implements RecordGroup {
     this.length += length;
   }
 
-  /** Views of the lines, for the appends that take only lists. */
+  /** Returns a buffer for each line, without copying, for the kinds of append that need a list of records. */
   values(): Buffer[] {
     let start = 0;
     return Array.from({ length: this.length }, () => {
@@ -79,12 +80,12 @@ export class LineGroup implements RecordGroup {
   }
 }
 
-/** The lines of a caller's chunk. Each piece is valid until the next. */
+/** Splits a caller's input into lines, a piece at a time. Each piece is valid only until the next is requested. */
 export function piecesOf(chunk: Uint8Array | string): Iterable<ValueRanges> {
   return pieces(bytesOf(chunk));
 }
 
-/** 0 for what is no chunk. */
+/** Counts the lines of a caller's input. Returns 0 if the input is invalid. */
 export function lineCount(chunk: unknown): number {
   try {
     return pieces(bytesOf(chunk)).reduce((count, lines) => count + lines.length, 0);
@@ -106,17 +107,18 @@ function bytesOf(chunk: unknown): Buffer {
   const bytes = snapshotValue(chunk);
   if (!isBytes(bytes)) throw invalid(`appendLines expects a Uint8Array or a string, not ${shown(chunk)}`);
   checkAttached(bytes);
-  // Another thread could move the ends of lines between the two passes.
+  // Shared memory is copied, because another thread could change the line ends between measuring and placing.
   if (isSharedArrayBuffer(bytes.buffer)) return Buffer.from(bytes);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Returns at least one line. They are valid until the next call. */
+/** Returns the lines of the first piece of `bytes`, and at least one line. They are valid until the next call. */
 function firstLines(bytes: Buffer): ValueRanges {
   memory ??= lineMemory(1, PIECE_BYTES);
   const area = memory.inputs[0] as Buffer;
   let length = bytes.copy(area);
-  // Otherwise a last line without its LF would be a piece of its own, which costs as much as a hundred lines.
+  // A missing final newline is added here. Otherwise the last line would need a piece of its own, which costs as much
+  // as a hundred lines.
   if (length < area.length && area[length - 1] !== NEWLINE) area[length++] = NEWLINE;
   const piece = area.subarray(0, length);
   const ranges = memory.split(piece, false);

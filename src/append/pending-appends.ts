@@ -1,6 +1,9 @@
 /**
- * Lets a trim wait for the appends that were called before it, and fail if one of them is lost: it may be the snapshot
- * that replaces the trimmed records. Appends that the ring or its queue can answer for are not counted here.
+ * Lets a trim wait for the appends that were called before it, and fail if one of them is lost. The lost append may be
+ * the snapshot that was meant to replace the trimmed records.
+ *
+ * Ordinary appends are not registered here as they are made, because `Lane.earlierAppends` can find them in the ring
+ * and the queue when a trim asks.
  */
 import { queueMicrotask } from '../base/event-loop.ts';
 import { capture, captured } from '../base/promise-ends.ts';
@@ -15,7 +18,7 @@ interface Group {
   trim: { readonly resolve: (value: number) => void; readonly reject: (error: unknown) => void } | undefined;
 }
 
-/** Besides invalid arguments, these are faults of the append itself. They do not concern a later trim. */
+/** Like invalid arguments, these errors are the fault of the append itself. They do not make a later trim fail. */
 const OWN_FAULTS: ReadonlySet<string> = new Set([
   'ERR_MILLRACE_RECORD_TOO_LARGE',
   'ERR_MILLRACE_BATCH_TOO_LARGE',
@@ -26,7 +29,7 @@ const OWN_FAULTS: ReadonlySet<string> = new Set([
 ]);
 
 export class PendingAppends {
-  /** Oldest first. */
+  /** The groups of each stream, oldest first. */
   readonly #groups = new Map<StreamKey, Group[]>();
   readonly #changed: (() => void) | undefined;
 
@@ -43,31 +46,42 @@ export class PendingAppends {
     return this.#groups.has(stream);
   }
 
-  /** Counts an append until it settles. This handles its rejection, so give the caller the result of `track`. */
+  /**
+   * Counts an append as pending until it settles. This marks its rejection as handled, so use `track` for a promise
+   * that goes to the user.
+   */
   watch(stream: StreamKey, append: Promise<unknown>): void {
     const end = this.#begin(stream);
     append.then(() => end(), end);
   }
 
-  /** As `watch`. Returns a promise with the same outcome, whose rejection is still unhandled. */
+  /**
+   * Like `watch`, but returns a new promise with the same outcome, whose rejection Node reports if nobody handles it.
+   */
   track<T>(stream: StreamKey, append: Promise<T>): Promise<T> {
     this.watch(stream, append);
     return append.then();
   }
 
-  /** An append that is refused at once counts until its caller can have seen the rejection. Returns `error`. */
+  /**
+   * Counts an append that was refused at once as pending for one microtask. A trim that is called before the caller can
+   * have seen the rejection thus fails too. Returns `error`.
+   */
   refused<T>(stream: StreamKey, error: T): T {
     const end = this.#begin(stream);
     queueMicrotask(() => end(error));
     return error;
   }
 
-  /** Resolves when the appends counted so far have ended, and rejects if one is lost. `undefined` without any. */
+  /**
+   * Resolves when the stream's appends that are counted so far have ended, and rejects if one is lost. Returns
+   * `undefined` if none is pending.
+   */
   settled(stream: StreamKey): Promise<unknown> | undefined {
     if (!this.#groups.has(stream)) return undefined;
     const promise = new Promise<number>(capture);
     this.#openGroup(stream).trim = { resolve: captured.resolve, reject: captured.reject };
-    // The trim may look at it only when its turn has come.
+    // The trim may await this promise only later, so an early rejection must not count as unhandled.
     promise.catch(() => undefined);
     return promise;
   }
@@ -99,13 +113,19 @@ export class PendingAppends {
   }
 }
 
-/** What an append's error makes a later trim fail with, if anything. */
+/**
+ * Returns the error with which a later trim must fail after an append failed with `error`, or `undefined` if the trim
+ * may go ahead.
+ */
 function lossOf(error: unknown): MillraceError | undefined {
   if (!isMillraceError(error) || error.kind === 'invalid' || OWN_FAULTS.has(error.code)) return undefined;
   return error.code === 'ERR_MILLRACE_ABORTED' ? notTrimmed('was aborted while it waited', error) : error;
 }
 
-/** For a trim whose earlier append has no error that would suit the trim. */
+/**
+ * Makes the error for a trim whose earlier append was lost, where the append's own error would mislead the trim's
+ * caller.
+ */
 export function notTrimmed(fate: string, cause?: unknown): MillraceError {
   const message = `nothing was trimmed, because an earlier append ${fate}: trim again once its records are stored`;
   return new MillraceError('ERR_MILLRACE_UNAVAILABLE', message, { cause });

@@ -1,16 +1,23 @@
 /**
- * How much may wait for room in a ring. A slot that is sealed early to save memory withholds the rest of its room.
- * That may wait on top of `maxQueuedBytes`, so that the seal refuses no append that the whole slot would have taken.
+ * Limits the bytes of appends that may wait for room in a ring. A slot that is sealed early to save memory leaves the
+ * rest of its room unused, or *withheld*. That many bytes may wait in addition to `maxQueuedBytes`, so that sealing
+ * early never refuses an append that the whole slot would have taken.
  */
 import { MillraceError } from '../errors/millrace-error.ts';
 
-/** A waiting call counts with an upper bound of its size, which is at most so many times what it takes in the ring. */
+/**
+ * A waiting call counts with an upper bound on its size. That bound is at most this many times its real size in the
+ * ring.
+ */
 const OVERCOUNT_MAX = 4;
 
 export class QueueBound {
   readonly #maxBytes: number;
   readonly #withheldBytes: () => number;
-  /** Of the calls that the withheld room would have taken: what they count in the queue, and would take there. */
+  /**
+   * The bytes that the queue counts for the calls which would have fitted the withheld room. `#ringBytes` is what the
+   * same calls would take in the ring.
+   */
   #excusedBytes = 0;
   #ringBytes = 0;
 
@@ -19,13 +26,19 @@ export class QueueBound {
     this.#withheldBytes = withheldBytes;
   }
 
-  /** Whether `bytes` must not join a queue of `queuedBytes`. The first call may wait whatever its size. */
+  /**
+   * Whether a call of `bytes` must be refused when `queuedBytes` already wait. The first call that counts against the
+   * limit may wait whatever its size.
+   */
   isFull(queuedBytes: number, bytes: number): boolean {
     const counted = queuedBytes - this.#excusedBytes;
     return counted > 0 && counted + bytes > this.#maxBytes && this.#ringBytes >= this.#withheldBytes();
   }
 
-  /** A call of `bytes` joins a queue of `queuedBytes`. `stagedBytes`: its records as in the ring, where known. */
+  /**
+   * Notes that a call of `bytes` joins a queue of `queuedBytes`. `stagedBytes` is the encoded size of its records, or 0
+   * if that is unknown.
+   */
   add(queuedBytes: number, bytes: number, stagedBytes: number): void {
     if (queuedBytes === 0) this.#excusedBytes = this.#ringBytes = 0;
     if (this.#ringBytes >= this.#withheldBytes()) return;

@@ -1,25 +1,25 @@
 /**
- * One record that waits for room in the ring. While the flush sets the pace every append waits, so that it is one
- * object with what it needs, and not a closure for each step. It holds no number that would be an object of its own:
- * the times of its tick are those of all appends of the tick.
+ * A single append that waits for room in the ring. When flushes are the bottleneck, every append waits, so each must be
+ * cheap: it is one object, without closures. It also shares the times of its `Tick` with other appends, because V8
+ * would allocate each such number separately.
  */
 import type { WritableStreamState } from './frame-appender.ts';
 import type { StagingChunk, StagingCursor } from './staging-arena.ts';
 import { Waiting } from './turn-queue.ts';
 
-/** Between two turns of the event loop. */
+/** The times at which a tick made its first append. */
 export interface Tick {
-  /** Wall time of its beginning. */
+  /** The time on the wall clock. */
   readonly now: number;
-  /** The same on the monotonic clock. */
+  /** The time on the monotonic clock. */
   readonly start: number;
 }
 
-/** What a lane does with it. */
+/** The steps that the lane carries out for a queued append. */
 export interface QueuedAppendLane {
-  /** Whether the record is in the ring now. */
+  /** Writes the record into the ring. Returns false if the ring is full. */
   place(append: QueuedAppend): boolean;
-  /** The record has `offset`: settles when it is durable. */
+  /** Called when the record has been written at `offset`. Arranges for its promise to settle when it is durable. */
   placed(append: QueuedAppend, offset: number): void;
 }
 
@@ -27,9 +27,9 @@ export class QueuedAppend extends Waiting implements StagingCursor {
   readonly stream: WritableStreamState;
   chunk: StagingChunk;
   at: number;
-  /** As given; else that of its tick holds. */
+  /** The caller's timestamp. If there is none, the record gets `tick.now`. */
   readonly timestamp: number | undefined;
-  /** In which it came. */
+  /** The tick in which the append was called. */
   readonly tick: Tick;
   readonly #lane: QueuedAppendLane;
   #offset = 0;

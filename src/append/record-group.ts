@@ -1,4 +1,7 @@
-/** The records of one `appendMany`, in the forms that they come in: they enter the log together, in one turn. */
+/**
+ * The records of one `appendMany`, with a class for each form in which they arrive. A group's records enter the log one
+ * after the other, with no other call in between.
+ */
 import { BLOCK_BYTES_TARGET, MIB } from '../limits/limits.ts';
 import { keyField } from '../record/header-input.ts';
 import { ValueRanges } from '../record/value-ranges.ts';
@@ -32,21 +35,24 @@ const ATOMIC_USER_BYTES_MAX: number = MIB;
 export interface GroupRoom extends Pick<GroupSize, 'oldest'> {
   /** An upper bound of the bytes that the records take as frames. */
   readonly bytes: number;
-  /** Whether they enter the log in one block, so that a crash keeps all of them or none. */
+  /** Whether the group is *atomic*: its records enter the log in one block, so that a crash keeps all or none. */
   readonly isAtomic: boolean;
 }
 
-/** A publisher, as the lane sees it. */
+/** The part of a publisher that the lane uses. */
 export interface Publishing {
   readonly tag: PublisherTag;
-  /** Called with the last of the records that have entered a frame: only from then on may its id be in a snapshot. */
+  /**
+   * Called when `records` records (by default one) have been placed, with the id and offset of the last. Only from then
+   * on may a snapshot of the stream's tracking contain that id.
+   */
   placed(publishingId: number, offset: number, records?: number): void;
 }
 
-/** Records of a publisher. Ids are in the order of the records. */
+/** The publisher of a group, with a publishing id for each record, in the order of the records. */
 export interface PublishedBatch extends Publishing {
   readonly publishingIds: readonly number[];
-  /** Whether a full queue refuses it. */
+  /** Whether the lane refuses the group if its queue is full. */
   readonly bounded: boolean;
 }
 
@@ -58,19 +64,26 @@ export interface PlaceableGroup {
 
 export interface RecordGroup extends PlaceableGroup {
   /**
-   * `blockBytes`: the largest block of the ring. Text is counted exactly where that decides whether the group is
-   * atomic. Throws when a record cannot be taken.
+   * Checks the records, and returns the room that they need. `blockBytes` is the largest payload of a block. The size
+   * of text is estimated, unless its exact size decides whether the group is atomic. Throws if a record is invalid or
+   * too large.
    */
   measure(context: GroupContext, blockBytes: number): GroupRoom;
-  /** A copy of the records from `index` on, which wait for room: the caller may change its own meanwhile. */
+  /**
+   * Returns a copy of the records from `index` on. The copy waits for room, because the caller may change the originals
+   * meanwhile.
+   */
   held(arena: StagingArena, index: number): PlaceableGroup;
 }
 
-/** Records one by one, as plain data: see `record-snapshot.ts`. */
+/** A list of records, which are plain data without getters: see `src/record/record-snapshot.ts`. */
 class ListGroup implements RecordGroup {
   readonly #records: readonly RecordInput[];
   readonly #published: PublishedBatch | undefined;
-  /** Placing asks for no more room than measuring counted, or a block could end inside the group. */
+  /**
+   * Estimates or measures the bytes of a value. `place` must ask for no more room than `measure` counted, or a block
+   * could end inside an atomic group.
+   */
   #roomOf: typeof valueRoom;
 
   constructor(records: readonly RecordInput[], published: PublishedBatch | undefined, roomOf: typeof valueRoom) {
@@ -124,18 +137,21 @@ class ListGroup implements RecordGroup {
   }
 }
 
-/** Whether a group is within `factor` times the limits of an atomic one. */
+/** Whether a group's size is at most `factor` times the limits for an atomic group. */
 export function isWithin({ bytes, userBytes }: GroupSize, blockBytes: number, factor: number): boolean {
   return bytes <= factor * blockBytes && userBytes <= factor * ATOMIC_USER_BYTES_MAX;
 }
 
-/** Staged records on their way into the ring: frame by frame. */
+/** Staged records, which are copied into the ring a frame at a time. */
 class StagedGroup implements RecordGroup {
   readonly length: number;
   readonly #records: StagedRecords;
   readonly #published: PublishedBatch | undefined;
   readonly #cursor: StagingCursor;
-  /** Of the lane's own copy, whose memory is freed as it is placed: the index in its call of the first record. */
+  /**
+   * Set only if this is a copy that waits in the queue, whose memory is freed as it is placed. It is the index that the
+   * copy's first record had in the original call.
+   */
   readonly #heldFrom: number | undefined;
 
   constructor(records: StagedRecords, published: PublishedBatch | undefined, heldFrom?: number) {
@@ -159,7 +175,8 @@ class StagedGroup implements RecordGroup {
       let most = length - index;
       if (published !== undefined) {
         const first = (published.tag.publishingId = published.publishingIds[index] as number);
-        // A shared store notes pending ids by ranges.
+        // `placed` reports several records only if their ids are consecutive, because a shared store keeps the ids that
+        // await a commit as ranges. So records whose ids have gaps are placed one by one.
         if (published.publishingIds[length - 1] !== first + most - 1) most = 1;
       }
       seek(cursor, this.#heldFrom !== undefined);
@@ -177,7 +194,7 @@ class StagedGroup implements RecordGroup {
   }
 }
 
-/** Values that lie together: frame by frame. */
+/** Values that are ranges of one buffer, which are written into the ring a frame at a time. */
 class RangesGroup implements RecordGroup {
   readonly #values: ValueRanges;
 
@@ -218,7 +235,7 @@ export function groupOf(records: GroupInput, published: PublishedBatch | undefin
   return 'measure' in records ? records : new ListGroup(records, published, valueRoom);
 }
 
-/** Throws when a record cannot be taken. */
+/** Returns the room that the group needs in a lane's ring. Throws if a record is invalid or too large. */
 export function groupRoom(
   group: RecordGroup,
   published: Publishing | undefined,
@@ -229,7 +246,10 @@ export function groupRoom(
   return group.measure({ maxRecordBytes, now, extensionBytes }, blockPayloadMax(geometry, BLOCK_HEADER_BYTES));
 }
 
-/** With text counted exactly, for a limit that callers can work out. Throws when a record cannot be taken. */
+/**
+ * Makes and measures a group for an atomic batch. Text is measured exactly, so that users can work out whether a batch
+ * is within its limit. Throws if a record is invalid or too large.
+ */
 export function exactGroup(
   records: readonly RecordInput[] | StagedRecords,
   context: GroupContext,

@@ -1,14 +1,17 @@
 /**
- * One acknowledgement for single appends of publishers that become durable or fail together. Each append then needs
- * only the promise that its caller gets.
+ * One acknowledgement for several single appends of publishers. With a WAL, the records of one block become durable or
+ * fail together, so they can share it. Each append then allocates only the promise that its caller gets.
+ *
+ * A *lane offset* is the stream's next offset at the time of the call. The *stored* offset differs from it if the
+ * record had to wait in the queue, or if the coordinator of a diskless store assigns the offsets.
  */
 import { type GroupSplit, isDuplicate, offsetAt } from './durability.ts';
 
-/** Is told the outcome before any caller. */
+/** Learns whether the records were stored before any caller's promise settles. */
 export interface AckWatcher {
   stored(): void;
   failed(error: unknown): void;
-  /** Of a duplicate among its records: the offset of the original, where it is known. */
+  /** For a record that turned out to be a duplicate, returns the offset of the original, if that is known. */
   originalAt(laneOffset: number): number | undefined;
 }
 
@@ -19,11 +22,11 @@ interface Answer {
 
 export class SharedAck {
   /**
-   * What turns the lane's offsets into stored ones: 0, unless the records had to wait or the coordinator assigns them.
-   * With this promise in between, single appends are answered in step with other calls, and so in call order.
+   * Resolves with the number to add to a lane offset to get the stored offset. Answers pass through this promise so
+   * that they take as many microtasks as those of a publisher's other calls, and so arrive in call order.
    */
   readonly shift: Promise<number>;
-  /** The lane's offset of its first record, from which `splits` count. */
+  /** The lane offset of the first record. The indexes in `splits` count from that record. */
   readonly firstOffset: number;
   readonly splits: readonly GroupSplit[];
   readonly #watchers: AckWatcher[] = [];
@@ -38,7 +41,9 @@ export class SharedAck {
     return { offset: originals.find((original) => original !== undefined), duplicate: true };
   };
 
-  /** `durable` resolves with the stored offset of the record that the lane counts as `offset`, and fills `splits`. */
+  /**
+   * `durable` resolves with the stored offset of the record whose lane offset is `offset`. By then `splits` is filled.
+   */
   constructor(durable: Promise<number>, offset: number, splits: readonly GroupSplit[] = []) {
     this.firstOffset = offset;
     this.splits = splits;
@@ -58,7 +63,7 @@ export class SharedAck {
     this.#watchers.push(watcher);
   }
 
-  /** The answer for the record that the lane counts as `offset`. */
+  /** Returns the caller's promise for the record whose lane offset is `offset`. */
   add(offset: number): Promise<Answer> {
     this.#offsets.push(offset);
     return this.shift.then(this.#answer);

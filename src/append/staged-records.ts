@@ -1,6 +1,6 @@
 /**
- * The one form in which many records wait for the ring: encoded as in a frame, back to back and outside the heap. They
- * enter the ring a frame at a time, in one copy. Parsed lines, Kafka's batches and lists that wait become this.
+ * A list of records that are encoded as in a frame, back to back and outside the JavaScript heap. They enter the ring
+ * with one copy for each frame. Parsed lines, Kafka's batches and lists that must wait for room all take this form.
  */
 import { RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import type { FrameMemory } from '../record/frame-writer.ts';
@@ -22,13 +22,13 @@ import { contentBytes, seek, StagingArena, type StagingCursor } from './staging-
 /** Sums over records. */
 export interface StagedTotals {
   readonly length: number;
-  /** What they take in frames. */
+  /** The bytes that the records take in frames, without the frames' headers. */
   readonly bytes: number;
-  /** Of keys, headers and values. */
+  /** The bytes of keys, headers and values. */
   readonly userBytes: number;
   readonly valueBytes: number;
   readonly headers: number;
-  /** The user bytes of the largest. */
+  /** The user bytes of the largest record. */
   readonly largest: number;
 }
 
@@ -39,14 +39,22 @@ export class StagedRecords implements StagedTotals {
   valueBytes: number = 0;
   headers: number = 0;
   largest: number = 0;
-  /** By record, with `NaN` for the time of the append. Absent until a record has a timestamp. */
+  /**
+   * The timestamp of each record, where `NaN` means the time of the append. It is absent until a record has a
+   * timestamp.
+   */
   times: number[] | undefined;
-  /** By record, of a publisher's input, with `NaN` for the next id. Absent until a record names its id. */
+  /**
+   * The publishing id of each record, where `NaN` means the publisher's next id. It is absent until a record has an id.
+   */
   publishingIds: number[] | undefined;
   readonly arena: StagingArena;
   readonly #start: StagingCursor;
 
-  /** `memory`: the bytes to expect, or an arena. Several may share one if each is complete before the next is made. */
+  /**
+   * `memory` is the number of bytes to expect, or an arena to use. Several lists may share an arena if each is complete
+   * before the next is made.
+   */
   constructor(memory: StagingArena | number = Infinity) {
     const arena = (this.arena = typeof memory === 'number' ? new StagingArena(memory) : memory);
     this.#start = { chunk: arena.tail, at: arena.tail.end };
@@ -82,7 +90,9 @@ export class StagedRecords implements StagedTotals {
     this.times = noted(this.times, this.length - 1, timestamp ?? NaN);
   }
 
-  /** Adds records that are encoded already. `times` and `ids` are as the fields of those names. */
+  /**
+   * Adds records that are encoded already. `times` and `ids` have the form of the fields `times` and `publishingIds`.
+   */
   addEncoded(bytes: Uint8Array, totals: StagedTotals, times?: ArrayLike<number>, ids?: ArrayLike<number>): void {
     const { memory, end } = this.arena.extend(bytes.length);
     memory.bytes.set(bytes, end - bytes.length);
@@ -103,12 +113,12 @@ export class StagedRecords implements StagedTotals {
     }
   }
 
-  /** At the first record. */
+  /** Returns a new cursor that points at the first record. */
   cursor(): StagingCursor {
     return { chunk: this.#start.chunk, at: this.#start.at };
   }
 
-  /** A copy of the records from `from` on. */
+  /** Returns a copy of the records from the index `from` on. */
   kept(from: number = 0, arena: StagingArena = new StagingArena(this.bytes)): StagedRecords {
     const kept = new StagedRecords(arena);
     if (from === 0) {
@@ -129,7 +139,7 @@ export class StagedRecords implements StagedTotals {
     return kept;
   }
 
-  /** Lets other records have the memory. Only for records that have their arena to themselves. */
+  /** Frees the memory for reuse. Call it only if no other list shares the arena. */
   release(): void {
     this.arena.release(this.#start.chunk);
   }
@@ -142,7 +152,10 @@ export class StagedRecords implements StagedTotals {
     });
   }
 
-  /** A copy to read from. Timestamps are those of `times`, and offsets count from 0 unless they are given. */
+  /**
+   * Copies the records into a batch that can be read. Its timestamps are those of `times`, and its offsets count from 0
+   * unless `offsets` is given.
+   */
   toBatch(offsets?: readonly number[]): RecordBatch {
     const copy = this.kept(0, new StagingArena(this.bytes, this.bytes));
     const { fields, first } = takeRows(this.length, this.bytes);
@@ -191,7 +204,7 @@ export class StagedRecords implements StagedTotals {
   }
 }
 
-/** Makes staged records that share their memory. Each must be filled before the next one is made. */
+/** Returns a function that makes empty lists in one shared arena. Each list must be filled before the next is made. */
 export function stagingTogether(): () => StagedRecords {
   const arena = new StagingArena(0);
   return () => new StagedRecords(arena);
@@ -201,7 +214,10 @@ function userBytesAt(words: Int32Array, at: number): number {
   return contentBytes(words, at) - prefixBytes(headerCount((words[(at >>> 2) + 1] as number) >>> 0));
 }
 
-/** The column, of `index` numbers, with one more. It is made for the first that is not `NaN`. */
+/**
+ * Appends `number` to `column` at `index`, after padding the column with `NaN`, and returns the column. An absent
+ * column is created only for a number that is not `NaN`.
+ */
 function noted(column: number[] | undefined, index: number, number: number): number[] | undefined {
   if (column === undefined && Number.isNaN(number)) return undefined;
   const numbers = column ?? [];

@@ -1,6 +1,7 @@
 /**
- * The memory of staged records, and of single ones that wait for room in the ring. Records are encoded as in a frame,
- * back to back in reusable chunks.
+ * The memory of staged records, and of single appends that wait for room in the ring. Records are encoded as in a
+ * frame, back to back in a linked list of reusable buffers. This file calls the buffers *chunks*, but they have nothing
+ * to do with the chunks of a segment.
  */
 import { required } from '../base/assert.ts';
 import { MIB } from '../limits/limits.ts';
@@ -12,9 +13,9 @@ import { type RecordValue, valueRoom } from '../record/record-input.ts';
 const CHUNK_BYTES: number = MIB;
 
 export interface StagingChunk {
-  /** Empty once it is free. */
+  /** The chunk's buffer, which is replaced by an empty one when the chunk is freed. */
   memory: FrameMemory;
-  /** End of its last record. */
+  /** The index at which the chunk's last record ends. */
   end: number;
   next: StagingChunk | undefined;
 }
@@ -26,24 +27,30 @@ export interface StagingCursor {
 }
 
 const NO_MEMORY = new FrameMemory(new ArrayBuffer(0));
-/** Free chunks of the full size. Held weakly: reused under sustained load, collected after it. */
+/**
+ * The buffers of freed chunks of full size. They are held weakly, so that they are reused under sustained load and
+ * garbage-collected after it.
+ */
 const spares: WeakRef<FrameMemory>[] = [];
 
 export class StagingArena {
   /** The chunk that is being filled: a cursor for the records staged next starts at its end. */
   tail: StagingChunk = { memory: NO_MEMORY, end: 0, next: undefined };
-  /** Of all chunks so far, collected ones included. */
+  /** The bytes of all chunks that the arena has ever had, including freed ones. */
   allocatedBytes: number = 0;
-  /** Of all records so far. */
+  /** The bytes of all records that were ever staged in the arena. */
   stagedBytes: number = 0;
   readonly #chunkBytes: number;
 
-  /** `expectedBytes`: of all records, where the arena is for one call. Beyond them, chunks grow by doubling. */
+  /**
+   * An arena for one call passes the size of its records as `expectedBytes`, which sizes the first chunk. If more
+   * records come, each new chunk doubles the arena, in steps of up to 256 KiB.
+   */
   constructor(expectedBytes: number = Infinity, chunkBytesMax: number = CHUNK_BYTES) {
     this.#chunkBytes = Math.min(expectedBytes, chunkBytesMax);
   }
 
-  /** Returns the record's user bytes. */
+  /** Encodes one record at the end of the arena, and returns its user bytes. */
   stage(key: KeyField, value: RecordValue): number {
     const keyLength = key === null ? 0 : key.length;
     const tail = this.#reserve(recordBytes(keyRoom(key), valueRoom(value)));
@@ -56,7 +63,7 @@ export class StagingArena {
     return keyLength + (value === null ? 0 : (tail.memory.words[at >>> 2] as number));
   }
 
-  /** Returns the tail, whose last `bytes` the caller fills with whole records. */
+  /** Adds `bytes` to the last chunk, and returns that chunk. The caller must fill those bytes with whole records. */
   extend(bytes: number): StagingChunk {
     const tail = this.#reserve(bytes);
     tail.end += bytes;
@@ -78,14 +85,14 @@ export class StagingArena {
     }
   }
 
-  /** No record from the chunk `first` on is needed any more. */
+  /** Frees the chunk `first` and all later ones. None of their records may be needed any more. */
   release(first: StagingChunk = this.tail): void {
     for (let chunk: StagingChunk | undefined = first; chunk !== undefined; chunk = chunk.next) free(chunk);
     first.next = undefined;
     this.tail = { memory: NO_MEMORY, end: 0, next: undefined };
   }
 
-  /** The tail, with room for `bytes`. */
+  /** Returns the last chunk, after adding a new one if it lacks room for `bytes`. */
   #reserve(bytes: number): StagingChunk {
     if (this.tail.end + bytes <= this.tail.memory.bytes.length) return this.tail;
     this.tail.next = { memory: this.#allocate(bytes), end: 0, next: undefined };
@@ -94,7 +101,8 @@ export class StagingArena {
 
   #allocate(bytes: number): FrameMemory {
     const wanted = Math.max(bytes, this.#chunkBytes, Math.min(this.allocatedBytes, CHUNK_BYTES / 4));
-    // The first touch of new memory costs more than the copy, so a large chunk is one that can be used again.
+    // Touching new memory for the first time costs more than copying the records. So a chunk of over half the full size
+    // is rounded up to the full size, at which it can be reused.
     const chunkBytes = wanted > CHUNK_BYTES / 2 ? Math.max(wanted, CHUNK_BYTES) : wanted;
     this.allocatedBytes += chunkBytes;
     while (chunkBytes >= CHUNK_BYTES && spares.length > 0) {
@@ -105,7 +113,10 @@ export class StagingArena {
   }
 }
 
-/** Moves a cursor from the end of a chunk to its next record. `isLastUse`: that chunk is then free. */
+/**
+ * If the cursor is at the end of a chunk, moves it to the start of the next. With `isLastUse`, the chunk that it leaves
+ * is freed.
+ */
 export function seek(cursor: StagingCursor, isLastUse: boolean): void {
   const { chunk } = cursor;
   if (cursor.at < chunk.end) return;
@@ -119,7 +130,10 @@ function free(chunk: StagingChunk): void {
   chunk.memory = NO_MEMORY;
 }
 
-/** Bytes of the key field and the value of the record at `at`; an absent one has a negative length. */
+/**
+ * Returns the bytes of the key, the headers and the value of the record at `at`. An absent key or value is stored with
+ * a negative length, and counts as 0.
+ */
 export function contentBytes(words: Int32Array, at: number): number {
   return Math.max(0, words[at >>> 2] as number) + (Math.max(0, words[(at >>> 2) + 1] as number) & KEY_FIELD_MASK);
 }

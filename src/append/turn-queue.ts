@@ -1,4 +1,7 @@
-/** What found the ring full, and what came after it: everything enters the log in the order of its call. */
+/**
+ * The queue of calls that found the ring full, and of all calls that came after them. It makes calls enter the log in
+ * the order in which they were made. A call is *withdrawn* if its abort signal fires before any of it is written.
+ */
 import { onAbort } from '../base/abort-listeners.ts';
 import { capture, captured } from '../base/promise-ends.ts';
 import { aborted } from '../errors/aborted.ts';
@@ -8,24 +11,32 @@ export interface Settle {
   readonly reject: (error: unknown) => void;
 }
 
-/** Something that enters the log in its turn. */
+/** The work of one call, which the lane carries out in the call's turn. */
 export interface Turn {
-  /** Writes as much as there is room for. Returns whether all is written; throws when it is refused after all. */
+  /** Writes as much as there is room for, and returns whether everything is written. Throws if the call is refused. */
   place(): boolean;
-  /** Everything is written: says when to settle. */
+  /**
+   * Called once everything is written. It must arrange for `settle` to be called, usually when the writes are durable.
+   */
   placed(settle: Settle): void;
-  /** Whether a part is written, so that it cannot be withdrawn any more. Default: all is written at once. */
+  /**
+   * Whether a part is written, so that the call can no longer be withdrawn. A call that writes everything at once omits
+   * this.
+   */
   isBegun?(): boolean;
-  /** How many of its records are still to be written to the stream. Default none. */
+  /** Returns how many records the call has yet to write to the stream. A call without records omits this. */
   recordsOf?(stream: object): number;
 }
 
-/** What waits for its turn is its promise's two ends too: under pressure every append waits. */
+/**
+ * An entry of the queue. It holds its promise's `resolve` and `reject` itself, which saves an object for each entry
+ * when every append has to wait.
+ */
 export abstract class Waiting implements Settle {
   readonly promise: Promise<number> = new Promise<number>(capture);
   readonly resolve: (offset: number) => void = captured.resolve;
   readonly reject: (error: unknown) => void = captured.reject;
-  /** Of the values that are kept meanwhile. */
+  /** The bytes that the entry counts against the queue's limit. */
   readonly bytes: number;
 
   constructor(bytes: number) {
@@ -37,9 +48,9 @@ export abstract class Waiting implements Settle {
   abstract recordsOf(stream: object): number;
 }
 
-/** Anything else that waits. */
+/** The entry for any call other than a plain single append, which uses `QueuedAppend`. */
 export class WaitingTurn extends Waiting {
-  /** Absent once it is withdrawn, and with it the records. */
+  /** This is cleared when the call is withdrawn, so that its records can be garbage-collected. */
   #turn: Turn | undefined;
 
   constructor(turn: Turn, bytes: number) {
@@ -63,7 +74,7 @@ export class WaitingTurn extends Waiting {
     return this.#turn?.recordsOf?.(stream) ?? 0;
   }
 
-  /** Returns false when it is too late. */
+  /** Withdraws the call. Returns false if that is too late, because a part of it is written. */
   withdraw(): boolean {
     if (this.#turn?.isBegun?.() !== true) this.#turn = undefined;
     return this.isWithdrawn;
@@ -73,22 +84,25 @@ export class WaitingTurn extends Waiting {
 export class TurnQueue {
   #queue: Waiting[] = [];
   #bytes = 0;
-  /** Entries that are withdrawn. They are taken out together: one signal may withdraw thousands. */
+  /**
+   * The number of withdrawn entries that are still in `#queue`. They are removed in bulk, because one signal may
+   * withdraw thousands.
+   */
   #withdrawn = 0;
-  /** What stops listening to the signal of an entry. */
+  /** For each entry with a signal, the function that removes its abort listener. */
   readonly #listening = new Map<Waiting, () => void>();
 
-  /** How many wait. */
+  /** The number of calls that wait. */
   get length(): number {
     return this.#queue.length - this.#withdrawn;
   }
 
-  /** Bytes of values that wait. */
+  /** The bytes that the waiting calls count against the queue's limit. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Looks at everything that waits. */
+  /** Counts the records that wait to be written to the stream. This scans the whole queue. */
   recordsOf(stream: object): number {
     return this.#queue.reduce((sum, waiting) => sum + waiting.recordsOf(stream), 0);
   }
@@ -120,7 +134,7 @@ export class TurnQueue {
     this.#listening.set(waiting, onAbort(signal, withdraw));
   }
 
-  /** There may be room again: goes on until one finds none. */
+  /** Places the waiting calls in order, until one finds the ring full. */
   drain(): void {
     let drained = 0;
     for (const waiting of this.#queue) {
@@ -137,7 +151,7 @@ export class TurnQueue {
     this.#queue.splice(0, drained);
   }
 
-  /** Takes out everything that waits. */
+  /** Empties the queue, and returns its entries for the caller to reject. */
   clear(): readonly Settle[] {
     for (const waiting of this.#listening.keys()) this.#leave(waiting);
     this.#bytes = 0;

@@ -1,4 +1,7 @@
-/** What has to last, or to wait, until the slot generations that a ring holds now are in segments. */
+/**
+ * Keeps objects alive, and defers callbacks, until the records that are now in a lane's ring have been flushed. For
+ * example, a stream with unflushed state must not be garbage-collected.
+ */
 import type { RingProducer } from '../ring/producer.ts';
 
 interface Holds {
@@ -10,31 +13,34 @@ type Ring = Pick<RingProducer, 'slotSequence' | 'slotsInUse' | 'slotUsedBytes'>;
 
 export class UnflushedHolds {
   readonly #ring: Ring;
-  /** By the slot generation whose release ends them. */
+  /** The objects and callbacks, by the sequence number of the slot generation whose flush they wait for. */
   readonly #slotGenerations = new Map<number, Holds>();
 
   constructor(ring: Ring) {
     this.#ring = ring;
   }
 
-  /** Objects that are kept, once for each slot generation. */
+  /** The number of objects that are kept. An object counts once for each slot generation that keeps it. */
   get size(): number {
     return [...this.#slotGenerations.values()].reduce((sum, { objects }) => sum + objects.size, 0);
   }
 
-  /** Keeps `object` from the garbage collector. */
+  /** Keeps `object` from the garbage collector until the ring's current records are flushed. */
   keep(object: object): void {
     this.#newest()?.objects.add(object);
   }
 
-  /** Calls back at once when nothing is unflushed. */
+  /** Calls `callback` when the ring's current records are flushed, or at once if there are none. */
   afterFlush(callback: () => void): void {
     const holds = this.#newest();
     if (holds === undefined) callback();
     else holds.callbacks.push(callback);
   }
 
-  /** The slot generation is in a segment, like all older ones. */
+  /**
+   * Called when that slot generation and all older ones have been flushed. Drops their objects and runs their
+   * callbacks.
+   */
   release(slotSequence: number): void {
     for (const [sequence, { callbacks }] of this.#slotGenerations) {
       if (sequence > slotSequence) return;

@@ -1,7 +1,7 @@
 /**
  * Consecutive records whose keys, headers and values are short strings, concatenated in the layout of a frame and
  * encoded by one call. The layout takes each character for one byte; if that was wrong, the records are written again
- * one by one. See `docs/internals/decisions/append.md`.
+ * one by one. `src/append/frame-appender.ts` says what this saves.
  */
 import { flat } from '../base/write-text.ts';
 import { paddedRecord, RECORD_HEADER_BYTES, recordBytes } from './frame-format.ts';

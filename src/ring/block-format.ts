@@ -1,10 +1,11 @@
 /**
- * A block: frames closed together, the unit of checksum in the WAL. The header lies in the ring itself, in front of its
- * frames, so that the bytes in memory are the bytes on disk. See `docs/internals/formats/wal.md`.
+ * The header of a block, whose frames are closed together and share one checksum. The header lies in the ring itself,
+ * in front of the frames, so that the bytes in memory are the bytes on disk. The producer writes all fields except the
+ * two that are marked as the WAL worker's. See `docs/internals/formats/wal.md`.
  *
  * ```
  *   0 checksum u64     xxh64 of bytes [8, 64 + payloadBytes), seeded by slot sequence and position      (WAL worker)
- *   8 magic u32        "MRBK"                                                                           (producer)
+ *   8 magic u32        "MRBK"
  *  12 version u16, lane u16
  *  16 store id 16 B
  *  32 slot sequence u64   which generation of the slot: a recycled file holds blocks of older sequences
@@ -12,7 +13,7 @@
  *  48 position u32        of this header in the slot
  *  52 payload bytes u32   of frames behind the header; padding to 4,096 follows and is not covered
  *  56 write start u32     where the write that carried this block began: all before it was durable     (WAL worker)
- *  60 home u32            0; in a compressed block, its position in the slot, which may lie behind that in the file
+ *  60 home u32            0, or a compressed block's position in the slot; its `position` is then that in the file
  * ```
  */
 import { alignUp, PAGE_BYTES, readUint64, writeUint64 } from '../base/bytes.ts';
@@ -20,9 +21,12 @@ import { WAL_BLOCK_VERSIONS } from '../base/format-versions.ts';
 
 export const BLOCK_MAGIC = 0x4b42524d;
 export const BLOCK_VERSION: number = WAL_BLOCK_VERSIONS.plain;
-/** Of a block whose payload is compressed: `src/wal/compressed-block.ts`. */
+/** The version of a block whose payload is compressed: see `src/wal/compressed-block.ts`. */
 const BLOCK_VERSION_COMPRESSED = WAL_BLOCK_VERSIONS.compressed;
-/** The same two where a record has headers, which older readers must refuse. */
+/**
+ * The versions of a plain and of a compressed block in which a record has headers. Releases that know no headers must
+ * refuse such blocks.
+ */
 const BLOCK_VERSION_HEADERS = WAL_BLOCK_VERSIONS.headers;
 const BLOCK_VERSION_HEADERS_COMPRESSED = WAL_BLOCK_VERSIONS.compressedHeaders;
 export const BLOCK_VERSION_MAX: number = BLOCK_VERSION_HEADERS_COMPRESSED;
@@ -43,7 +47,10 @@ const PAYLOAD_BYTES = 52;
 const WRITE_START = 56;
 export const BLOCK_HOME = 60;
 
-/** What identifies a block: compared field by field with what its place requires. */
+/**
+ * The fields of a block's header. Readers of the WAL compare them with the values that they expect at the block's
+ * position.
+ */
 export interface BlockHeader {
   readonly checksum: bigint;
   readonly magic: number;
@@ -80,13 +87,16 @@ export function writeBlockHeader(view: DataView, at: number, block: ProducedBloc
   view.setUint32(at + BLOCK_HOME, 0, true);
 }
 
-/** Updates the producer's header for other frames. It stays valid if the thread is terminated halfway. */
+/**
+ * Updates the header after the block's frames have changed. The version is written first, so the header stays valid if
+ * the thread is terminated between the two writes.
+ */
 export function resizeBlock(view: DataView, at: number, payloadBytes: number, hasHeaders: boolean): void {
   if (hasHeaders) view.setUint16(at + VERSION, BLOCK_VERSION_HEADERS, true);
   view.setUint32(at + PAYLOAD_BYTES, payloadBytes, true);
 }
 
-/** Makes a copy of the producer's header that of the compressed block. */
+/** Turns the header at `at`, which is a copy of a plain block's header, into the header of its compressed form. */
 export function markCompressed(view: DataView, at: number, payloadBytes: number): void {
   const hasHeaders = isHeadersVersion(view.getUint16(at + VERSION, true));
   view.setUint16(at + VERSION, hasHeaders ? BLOCK_VERSION_HEADERS_COMPRESSED : BLOCK_VERSION_COMPRESSED, true);
@@ -94,12 +104,12 @@ export function markCompressed(view: DataView, at: number, payloadBytes: number)
   view.setUint32(at + BLOCK_HOME, view.getUint32(at + POSITION, true), true);
 }
 
-/** Says where in its file a compressed block is about to be written. */
+/** Sets the position in the WAL file at which a compressed block is about to be written. */
 export function placeBlock(view: DataView, at: number, position: number): void {
   view.setUint32(at + POSITION, position, true);
 }
 
-/** Writes the WAL worker's part: first where the write begins, then, over the result, the checksum. */
+/** Writes the WAL worker's part of the header: first the write start, and then the checksum, which covers it. */
 export function sealBlock(
   view: DataView,
   at: number,
@@ -111,7 +121,7 @@ export function sealBlock(
   view.setBigUint64(at + CHECKSUM, checksum(at + BLOCK_CHECKED_FROM, end), true);
 }
 
-/** Reads a header without judging it. */
+/** Reads a header without validating it. */
 export function readBlockHeader(view: DataView, at: number): BlockHeader {
   return {
     checksum: view.getBigUint64(at + CHECKSUM, true),
@@ -127,7 +137,7 @@ export function readBlockHeader(view: DataView, at: number): BlockHeader {
   };
 }
 
-/** The payload length alone, for walking blocks that the same process produced. */
+/** Reads only the payload's length, without validation. It is for stepping through blocks that this process wrote. */
 export function payloadBytesAt(view: DataView, at: number): number {
   return view.getUint32(at + PAYLOAD_BYTES, true);
 }
@@ -136,7 +146,7 @@ export function blockSequenceAt(view: DataView, at: number): number {
   return readUint64(view, at + BLOCK_SEQUENCE);
 }
 
-/** Whether the producer's header at `at` is that of this block, at this position of this slot generation. */
+/** Whether the header at `at` names the given block sequence, slot generation and position. */
 export function isBlockAt(view: DataView, at: number, block: number, slotSequence: number, position: number): boolean {
   return (
     blockSequenceAt(view, at) === block &&

@@ -1,15 +1,19 @@
 /**
- * Where the compressed blocks of a slot generation stay from their compression until its flush is committed. The areas
- * lie behind the ring's slots. A slot generation takes the first free one, so that no more memory is touched than the
- * backlog needs. The compressor writes them; the WAL worker and the flush read.
+ * The memory in which the compressed blocks of a slot generation stay until its flush has committed, so that the flush
+ * can reuse them. These *areas* follow the ring's slots. A slot generation takes the first free area, so that no more
+ * memory is touched than the unflushed slots need. The compressor writes the areas, and the WAL worker and the flush
+ * read them.
  */
 import { SLOTS_MAX } from '../limits/limits.ts';
 import { areaBytes, CONTROL_BYTES, type RingGeometry, ringBytes } from './geometry.ts';
 
-/** Behind the other words of the ring's first page. */
+/** The byte index of this file's words. They follow those of `LaneWords` and `HandoverWords`. */
 const WORDS_AT: number = CONTROL_BYTES / 2;
 
-/** Slot generations are stored plus one, so that zeroed memory names none. */
+/**
+ * The word `FLUSHED` names the newest flushed slot generation, and `OWNERS` names that of each area. Both store the
+ * sequence plus one, so that zeroed memory names none.
+ */
 const FLUSHED = 0;
 const OWNERS = 1;
 const USED_BYTES: number = OWNERS + SLOTS_MAX;
@@ -21,9 +25,9 @@ export interface Area {
   readonly index: number;
   readonly start: number;
   readonly end: number;
-  /** How far it may grow. */
+  /** The index up to which `end` may grow. */
   readonly limit: number;
-  /** Bytes of the slot generation that its flush need not compress again. */
+  /** The uncompressed size of the data that the flush can take from this area without compressing it again. */
   readonly reusedBytes: number;
 }
 
@@ -31,7 +35,7 @@ export class CompressedAreas {
   readonly #words: BigInt64Array;
   readonly #start: number;
   readonly #bytes: number;
-  /** 0 in a ring that was allocated without areas. */
+  /** The number of areas, which is 0 in a ring that was allocated without them. */
   readonly count: number;
 
   constructor(ring: SharedArrayBuffer, geometry: RingGeometry) {
@@ -49,14 +53,14 @@ export class CompressedAreas {
     return undefined;
   }
 
-  /** Writer: compressor. As `of`, but gives a slot generation without an area the first free one. */
+  /** The compressor calls this. Like `of`, but gives the first free area to a slot generation that has none. */
   take(slotSequence: number): Area | undefined {
     const own = this.of(slotSequence);
     if (own !== undefined) return own;
     const flushed = this.#load(FLUSHED);
     for (let index = 0; index < this.count; index += 1) {
       if (this.#load(OWNERS + index) > flushed) continue;
-      // In this order: who finds the new owner must not find the blocks of the last one.
+      // The owner is stored last, so that a thread which sees the new owner cannot see the previous owner's blocks.
       this.#store(USED_BYTES + index, 0);
       this.#store(REUSED_BYTES + index, 0);
       this.#store(OWNERS + index, slotSequence + 1);
@@ -65,20 +69,21 @@ export class CompressedAreas {
     return undefined;
   }
 
-  /** Writer: compressor. Publishes the area's bytes up to `end`. */
+  /** The compressor calls this to publish the area's bytes up to `end`. */
   extend({ index, start, reusedBytes }: Area, end: number, addedReusedBytes = 0): void {
     this.#store(REUSED_BYTES + index, reusedBytes + addedReusedBytes);
     this.#store(USED_BYTES + index, end - start);
   }
 
   /**
-   * Writer: the store's thread. Frees the areas of a slot generation whose flush is committed, and of all older ones.
+   * The store's thread calls this when a flush has committed. It frees the areas of that slot generation and of all
+   * older ones.
    */
   release(slotSequence: number): void {
     this.#store(FLUSHED, slotSequence + 1);
   }
 
-  /** The ranges of the ring outside of which no area was ever written. */
+  /** Returns, for each area, the range of the ring that may have been written. The rest of the area is still zero. */
   touched(): (readonly [start: number, end: number])[] {
     return Array.from({ length: this.count }, (_, index) => {
       const start = this.#start + index * this.#bytes;
@@ -86,7 +91,7 @@ export class CompressedAreas {
     });
   }
 
-  /** Writer: compressor, before it writes the area up to `end`. */
+  /** The compressor calls this before it writes the area up to `end`, so that `touched` covers those bytes. */
   touch({ index, start, limit }: Area, end: number): void {
     this.#store(TOUCHED_BYTES + index, Math.max(this.#load(TOUCHED_BYTES + index), Math.min(end, limit) - start));
   }

@@ -1,15 +1,19 @@
 /**
- * Wakes the WAL worker and the compressor. The only shared words with several writers: the bell carries no data, only
- * "look again".
+ * Lets all lanes wake the WAL worker and the compressor. It has two words, which any of these threads may write: the
+ * counter `BELL`, which only means "look for work again", and `SLEEPING`, which counts the workers that sleep.
+ *
+ * A worker reads `BELL`, looks for work, increments `SLEEPING`, and waits only if `BELL` is unchanged. A producer
+ * publishes its block, increments `BELL`, and makes a system call only if `SLEEPING` is not zero. One of the two always
+ * sees the other's write, so no wake-up is lost.
  */
 import type { Clock } from '../base/clock.ts';
 
 const BELL = 0;
 const SLEEPING = 32;
 const DOORBELL_BYTES = 256;
-/** A ring within so many milliseconds came soon. */
+/** If the bell rings within this many milliseconds of the start of a `sleep`, the next `sleep` spins first. */
 const SOON = 0.1;
-/** Looks before sleeping: some 50 us. */
+/** How often a spinning worker reads the bell before it sleeps. That takes about 50 microseconds. */
 const LOOKS = 5_000;
 
 export function allocateDoorbell(): SharedArrayBuffer {
@@ -18,12 +22,12 @@ export function allocateDoorbell(): SharedArrayBuffer {
 
 export class Doorbell {
   readonly #words: Int32Array;
-  /** Whether the last ring came so soon that looking for it beats sleeping. */
+  /** Whether the bell last rang so soon that spinning is likely to be faster than sleeping. */
   #spins = false;
 
   readonly #clock: Clock | undefined;
 
-  /** `clock`: of a worker that may look for the next ring before it sleeps. */
+  /** Only a worker that may spin passes a `clock`, with which it times its waits. */
   constructor(buffer: SharedArrayBuffer, clock?: Clock) {
     this.#words = new Int32Array(buffer);
     this.#clock = clock;
@@ -35,14 +39,18 @@ export class Doorbell {
     if (Atomics.load(this.#words, SLEEPING) !== 0) Atomics.notify(this.#words, BELL);
   }
 
-  /** Called by the worker before it looks for work; what rings after this ends the next `sleep` at once. */
+  /**
+   * A worker calls this before it looks for work, and passes the result to `sleep`. If the bell rings in between,
+   * `sleep` returns at once.
+   */
   read(): number {
     return Atomics.load(this.#words, BELL);
   }
 
   /**
-   * Blocks until the bell rings after `seen`, for at most `timeout` milliseconds. Waking a sleeper costs a quarter of a
-   * small commit; where the last ring came soon, as with one append after the other, the next one is looked for first.
+   * Blocks until the bell's count differs from `seen`, for at most `timeout` milliseconds. Waking a sleeping thread
+   * costs a quarter of a small commit. So the worker spins first if its last wait was short, as when a caller awaits
+   * each append.
    */
   sleep(seen: number, timeout: number): void {
     const begun = this.#clock?.monotonic() ?? 0;
@@ -53,7 +61,9 @@ export class Doorbell {
     this.#spins = this.#clock !== undefined && this.#clock.monotonic() - begun < SOON;
   }
 
-  /** As `sleep`, where no ring is expected soon: it does not spin, and neither does the next `sleep`. */
+  /**
+   * Like `sleep`, for when the bell is not expected to ring soon. It does not spin, and neither does the next `sleep`.
+   */
   rest(seen: number, timeout: number): void {
     this.#spins = false;
     Atomics.add(this.#words, SLEEPING, 1);

@@ -1,7 +1,7 @@
 /**
- * The shape of a ring: K slots of equal size behind one page of shared words, all in one block of shared memory. Slot i
- * is the image of WAL file i: the same bytes at the same positions, its first page (the file's header) included, except
- * where blocks are written compressed. K areas for those may follow the slots.
+ * The layout of a ring's shared memory: 64 KiB of shared words, then slots of equal size, and optionally one area for
+ * each slot's compressed blocks. Each slot mirrors one WAL file: it has the same bytes at the same positions, and
+ * leaves room for the file's header in its first page. The two differ only where blocks are written compressed.
  */
 import { assert } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
@@ -14,13 +14,13 @@ export interface RingGeometry {
   readonly slotBytes: number;
 }
 
-/** The shared words take the first memory page; slots stay aligned behind it. */
+/** The shared words take the first WebAssembly page of 64 KiB, so that the slots after them stay aligned. */
 export const CONTROL_BYTES: number = MEMORY_PAGE_BYTES;
 
-/** Position of the first block in a slot: behind the page that holds the file's header. */
+/** The position of a slot's first block, which follows the page for the WAL file's header. */
 export const FIRST_BLOCK_POSITION: number = PAGE_BYTES;
 
-/** What keeps a geometry from being used; `undefined` when nothing does. */
+/** Returns a message that says why the geometry is invalid, or `undefined` if it is valid. */
 export function geometryProblem({ slots, slotBytes }: RingGeometry): string | undefined {
   if (!Number.isInteger(slots) || slots < SLOTS_MIN || slots > SLOTS_MAX)
     return `slots must be from ${SLOTS_MIN} to ${SLOTS_MAX}`;
@@ -36,12 +36,15 @@ export function checkGeometry(geometry: RingGeometry): void {
   assert(problem === undefined, problem ?? '');
 }
 
-/** Of one area for compressed blocks: as large as a slot, as far as the largest ring leaves room. */
+/**
+ * Returns the size of one area for compressed blocks. It is that of a slot, or less if the ring would otherwise exceed
+ * `RING_BYTES_MAX`.
+ */
 export function areaBytes({ slots, slotBytes }: RingGeometry): number {
   return Math.min(slotBytes, Math.floor((RING_BYTES_MAX / slots - slotBytes) / PAGE_BYTES) * PAGE_BYTES);
 }
 
-/** All memory of a ring, with or without areas. */
+/** Returns the total size of a ring, with or without the areas for compressed blocks. */
 export function ringBytes(geometry: RingGeometry, hasAreas: boolean): number {
   return CONTROL_BYTES + geometry.slots * (geometry.slotBytes + (hasAreas ? areaBytes(geometry) : 0));
 }

@@ -1,16 +1,17 @@
 /**
- * The words by which the WAL worker hands a lane's closed blocks to the compressor, and takes them back. While the
- * compressor has the lane, the WAL worker writes no block that it has not passed on, so a block is never recycled under
- * it.
+ * The words through which the WAL worker hands a lane to the compressor and takes it back. While the compressor has the
+ * lane, it *passes on* each closed block after compressing or skipping it, and the WAL worker writes only such blocks.
+ * So a block cannot be flushed and overwritten while the compressor reads it. The lane also returns to the WAL worker
+ * if the compressor exits or dies.
  */
 import { assert } from '../base/assert.ts';
 import { CONTROL_BYTES } from './geometry.ts';
 import { LANE_WORDS_BYTES } from './lane-words.ts';
 
-/** Behind the lane's words in the ring's first page. */
+/** The byte index of this file's words, which follow those of `LaneWords`. */
 const WORDS_AT: number = (3 * CONTROL_BYTES) / 8;
 assert(LANE_WORDS_BYTES <= WORDS_AT, 'the words of the last slot end in front of these');
-/** 128 bytes apart, as the lane's words. */
+/** Groups of words lie 128 bytes apart, so that words with different writers share no cache line. */
 const WORD_STRIDE = 16;
 
 const SERVED = 0 * WORD_STRIDE;
@@ -35,7 +36,10 @@ export class HandoverWords {
     this.#words = new BigInt64Array(ring, WORDS_AT, 4 * WORD_STRIDE);
   }
 
-  /** Whether a compressor looks after the lane. Written by it, and by the store's thread while there is none. */
+  /**
+   * Whether a running compressor knows this lane. The compressor writes the word, and the store's thread does so while
+   * no compressor runs.
+   */
   get served(): boolean {
     return this.#load(SERVED) !== 0;
   }
@@ -49,14 +53,15 @@ export class HandoverWords {
   }
 
   /**
-   * Called by the WAL worker. Whether this is its first request for a compressor since the last one left: one may come
-   * and go between two writes.
+   * The WAL worker calls this to ask for a compressor. Returns whether it is the first request since the last
+   * compressor left. The flag is in shared memory because a compressor may start and exit between two WAL writes,
+   * unseen by the WAL worker.
    */
   ask(): boolean {
     return Atomics.exchange(this.#words, ASKED, 1n) === 0n;
   }
 
-  /** Writer: WAL worker. Whether the compressor may begin another block. */
+  /** Whether the compressor may begin another block. Only the WAL worker writes this word. */
   get wanted(): boolean {
     return this.#load(WANTED) !== 0;
   }
@@ -65,7 +70,10 @@ export class HandoverWords {
     this.#store(WANTED, Number(wanted));
   }
 
-  /** Writer: compressor, which sets it before it reads `wanted`. The WAL worker reads it after it clears `wanted`. */
+  /**
+   * Whether the compressor may be working on a block. It sets this word before it reads `wanted`, and the WAL worker
+   * reads this word after it clears `wanted`. So the two never both think that they have the lane.
+   */
   get busy(): boolean {
     return this.#load(BUSY) !== 0;
   }
@@ -79,7 +87,10 @@ export class HandoverWords {
     return this.#load(BLOCK);
   }
 
-  /** The same with its place. Only for whoever has the lane: the words are not read or written as one. */
+  /**
+   * `nextBlock` with its slot generation and position. Only the thread that has the lane may use this, because the
+   * three words are not read or written atomically.
+   */
   get next(): BlockPlace {
     return { block: this.nextBlock, slotSequence: this.#load(SLOT_SEQUENCE), position: this.#load(POSITION) };
   }

@@ -1,9 +1,12 @@
 /**
- * The words that a lane's producer and the WAL worker share, in the first page of the ring. Each word has a cache
- * line of its own and ONE writer, except that the WAL worker may close a parked block. All accesses are sequentially
- * consistent (`Atomics`). `docs/internals/threads.md` gives their order.
+ * The words that a lane's producer, the WAL worker and the store's thread share at the start of the ring. Each word has
+ * one writer, except that the WAL worker may close a parked block. Words that change often have cache lines of their
+ * own. Accesses use `Atomics`, and so are sequentially consistent, unless a method says otherwise.
  *
- * Counters are the low 32 bits of a sequence that never goes back; `widen` restores the rest.
+ * Appends need no messages. The WAL worker's messages only add lanes, erase slots, stop it and report its status, and
+ * their order relative to these words never matters.
+ *
+ * A counter holds only the low bits of a sequence that never decreases, and `widen` restores the rest.
  */
 
 import { assert } from '../base/assert.ts';
@@ -11,7 +14,10 @@ import { alignUp, PAGE_BYTES } from '../base/bytes.ts';
 import { FLUSH_REASONS, type FlushReason } from '../base/channels.ts';
 import { SLOT_BYTES_MAX, SLOTS_MAX } from '../limits/limits.ts';
 
-/** 128 bytes apart: processors fetch cache lines in pairs, and a shared pair would still ping-pong. */
+/**
+ * Words lie 128 bytes apart, because processors fetch cache lines in pairs. Two words in one pair would make it move
+ * back and forth between the cores that write them.
+ */
 const WORD_STRIDE = 32;
 
 const CLOSED_BLOCKS = 0 * WORD_STRIDE;
@@ -24,15 +30,18 @@ const BUDGET_LIMIT = 6 * WORD_STRIDE;
 const SLOT_ENDS = 7 * WORD_STRIDE;
 const SLOT_LIMITS = SLOT_ENDS + WORD_STRIDE * SLOTS_MAX;
 const TOUCHED = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
-/** A bit for each stream id, modulo 32,768. */
+/** These words have a bit for each stream id, modulo 32,768, which `markBacklog` sets. */
 const BACKLOG_STREAMS = TOUCHED + SLOTS_MAX;
 const BACKLOG_WORDS = 1_024;
-/** New words go last, because a producer thread may run another release. */
+/** Add new words at the end, because a producer thread may run another version of millrace with this layout. */
 const REASONS = BACKLOG_STREAMS + BACKLOG_WORDS;
 const WORDS = REASONS + SLOTS_MAX;
 export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
 
-/** `CLOSED_BLOCKS` counts in fours. The remainder is the state of the open block, or 0 if it was never parked. */
+/**
+ * `CLOSED_BLOCKS` holds four times the sequence of the next block to close, plus the state of that block: `PARKED`,
+ * `RESUMED`, or 0 if it was never parked.
+ */
 const STATES = 4;
 const PARKED = 1;
 const RESUMED = 2;
@@ -41,13 +50,18 @@ const TWO_POW_32 = 2 ** 32;
 const MICROSECONDS = 1_000;
 const COMMIT_TIME_MAX: number = 2 ** 31 - 2;
 
-/** The end of a slot is counted in pages; the low bits of its word are those of the slot generation's sequence. */
+/**
+ * A word of `SLOT_ENDS` holds the end of a slot generation, in pages, in its high bits. This many low bits hold the low
+ * bits of that slot generation's sequence.
+ */
 const SLOT_GENERATION_BITS = 14;
 const SLOT_GENERATIONS: number = 2 ** SLOT_GENERATION_BITS;
 
-/** As the end of a slot generation: it still takes blocks. */
+/** A result of `slotEnd`: the slot generation has not been sealed, and may get more blocks. */
 export const NOT_ENDED = 0;
-/** As the end of a slot generation: it ended, and all of it was durable, since its slot was given to another. */
+/**
+ * A result of `slotEnd`: the slot has been reused since, so the slot generation was sealed and all of it was durable.
+ */
 export const RECYCLED = -1;
 
 assert(SLOT_BYTES_MAX / PAGE_BYTES < 2 ** (32 - SLOT_GENERATION_BITS), 'the end of the largest slot fits its word');
@@ -74,7 +88,10 @@ export class LaneWords {
     this.#words = new Int32Array(ring, 0, WORDS);
   }
 
-  /** Sets both counters to the sequence of the next block, before any other thread sees the ring. */
+  /**
+   * Sets the counters of closed and of durable blocks to `nextBlock`, and clears the flags. Call it before any other
+   * thread sees the ring.
+   */
   reset(nextBlock: number): void {
     this.publishClosed(nextBlock);
     Atomics.store(this.#words, DURABLE_BLOCKS, (nextBlock % TWO_POW_32) | 0);
@@ -84,16 +101,22 @@ export class LaneWords {
     this.#words.fill(0, BACKLOG_STREAMS);
   }
 
-  /** Writer: a producer thread. Whether it may have appends that are in no closed or parked block yet. */
+  /**
+   * A lane's thread, unless it is the store's, tells here whether it has a *backlog*: appends that may be in no closed
+   * or parked block yet. Clearing the flag also clears the bits that `markBacklog` has set.
+   */
   publishBacklog(hasBacklog: boolean): void {
     Atomics.store(this.#words, BACKLOG, hasBacklog ? 1 : 0);
     while (!hasBacklog && this.#marked.length > 0) Atomics.store(this.#words, this.#marked.pop() as number, 0);
   }
 
-  /** Writer: a producer thread, before an append. The stream is part of the backlog until there is none. */
+  /**
+   * The same thread calls this before an append, to mark the stream as part of the backlog. Only a trim of a marked
+   * stream has to ask that thread for its pending appends.
+   */
   markBacklog(streamId: number): void {
     const at = backlogWordOf(streamId);
-    // The only writer needs no atomic read.
+    // This thread is the word's only writer, so it needs no atomic read.
     const word = this.#words[at] as number;
     const marked = word | (1 << streamId);
     if (marked === word) return;
@@ -101,23 +124,35 @@ export class LaneWords {
     Atomics.store(this.#words, at, marked);
   }
 
-  /** Reader: the store's thread, before it reads `promisedBlocks`. */
+  /**
+   * Whether the stream may have appends in the backlog. The store's thread reads this before `promisedBlocks`, so that
+   * it cannot miss an append that moves from the backlog into a block.
+   */
   hasBacklog(streamId: number): boolean {
     const word = Atomics.load(this.#words, backlogWordOf(streamId));
     return (word & (1 << streamId)) !== 0 && Atomics.load(this.#words, BACKLOG) !== 0;
   }
 
-  /** Writer: producer. One past the sequence of the last closed block. Publishes the block's bytes. */
+  /**
+   * The producer publishes all blocks before `nextBlock`. It stores this word after the blocks' bytes, and the WAL
+   * worker loads it before it reads them.
+   */
   publishClosed(nextBlock: number): void {
     Atomics.store(this.#words, CLOSED_BLOCKS, closedWord(nextBlock, 0));
   }
 
-  /** Reader: WAL worker. `last` is any earlier value. */
+  /**
+   * Returns the sequence after that of the last closed block. `last` is any earlier result, which supplies the high
+   * bits.
+   */
   closedBlocks(last: number): number {
     return Math.floor(this.#progress(last));
   }
 
-  /** As `closedBlocks`, with an open block that has been parked: it is written whatever its thread does. */
+  /**
+   * Like `closedBlocks`, but also counts an open block that has been parked, because that block will be written even if
+   * its thread blocks or dies.
+   */
   promisedBlocks(last: number): number {
     return Math.ceil(this.#progress(last));
   }
@@ -126,60 +161,79 @@ export class LaneWords {
     return widen(last * STATES, Atomics.load(this.#words, CLOSED_BLOCKS)) / STATES;
   }
 
-  /** Writer: producer. Publishes the open block's bytes so far. Returns whether the WAL worker will look unasked. */
+  /**
+   * The producer parks the open block, which publishes its bytes so far. Returns whether the WAL worker is watching for
+   * parked blocks. If not, the caller must ring the doorbell.
+   */
   park(block: number): boolean {
     Atomics.store(this.#words, CLOSED_BLOCKS, closedWord(block, PARKED));
     return Atomics.load(this.#words, WATCHED) !== 0;
   }
 
-  /** Writer: producer. Takes the parked block back. Returns false if the WAL worker has closed it. */
+  /**
+   * The producer takes the parked block back. Returns false if the WAL worker has closed it. This and `closeParked`
+   * both use compare-and-exchange, so only one of them succeeds.
+   */
   resume(block: number): boolean {
     const parked = closedWord(block, PARKED);
     return Atomics.compareExchange(this.#words, CLOSED_BLOCKS, parked, closedWord(block, RESUMED)) === parked;
   }
 
-  /** Reader: WAL worker. The low bits of its sequence. */
+  /** The low bits of the parked block's sequence, or `undefined` if no block is parked. The WAL worker reads this. */
   get parkedBlock(): number | undefined {
     const word = Atomics.load(this.#words, CLOSED_BLOCKS);
     return (word & PARKED) === 0 ? undefined : (word - PARKED) / STATES;
   }
 
-  /** Writer: WAL worker. Does nothing if the producer has taken the block back. */
+  /** The WAL worker closes the parked block. This does nothing if the producer has resumed the block. */
   closeParked(block: number): void {
     Atomics.compareExchange(this.#words, CLOSED_BLOCKS, closedWord(block, PARKED), closedWord(block + 1, 0));
   }
 
-  /** Writer: WAL worker, which reads `parkedBlock` again after it clears this. */
+  /**
+   * The WAL worker tells whether it checks for parked blocks without being woken. After clearing the flag, it must read
+   * `parkedBlock` again, because a block may just have been parked without the doorbell.
+   */
   publishWatched(isWatched: boolean): void {
     Atomics.store(this.#words, WATCHED, isWatched ? 1 : 0);
   }
 
-  /** Writer: WAL worker. One past the sequence of the last durable block; wakes the producer. */
+  /**
+   * The WAL worker reports, after its write has returned, that all blocks before `nextBlock` are durable. This wakes
+   * the threads that wait for them.
+   */
   publishDurable(nextBlock: number): void {
     Atomics.store(this.#words, DURABLE_BLOCKS, (nextBlock % TWO_POW_32) | 0);
     Atomics.notify(this.#words, DURABLE_BLOCKS);
   }
 
-  /** Readers: producer, flush. */
+  /**
+   * Returns the sequence after that of the last durable block. `last` is any earlier result, which supplies the high
+   * bits.
+   */
   durableBlocks(last: number): number {
     return widen(last, Atomics.load(this.#words, DURABLE_BLOCKS));
   }
 
-  /** Reader: producer. Whether all blocks before `nextBlock`, the last that was closed included, are durable. */
+  /** Whether all blocks before `nextBlock` are durable. */
   allDurable(nextBlock: number): boolean {
     return ((Atomics.load(this.#words, DURABLE_BLOCKS) - nextBlock) | 0) >= 0;
   }
 
   /**
-   * Resolves when more than `seen` is durable, or the worker failed. Measured against a message port: 15-25 us for the
-   * round trip instead of 56-62.
+   * Returns a promise that resolves when more than `seen` blocks are durable, the WAL worker fails or `wake` is called.
+   * Returns `undefined` if the count has already changed. A round trip takes 15 to 25 microseconds this way, and 56 to
+   * 62 through a message port.
    */
   waitDurable(seen: number): Promise<unknown> | undefined {
     const wait = Atomics.waitAsync(this.#words, DURABLE_BLOCKS, (seen % TWO_POW_32) | 0);
     return wait.async ? wait.value : undefined;
   }
 
-  /** Blocks the producer until what it has published is durable, or a write takes over `patience` milliseconds. */
+  /**
+   * Blocks the calling thread until all closed blocks are durable, the WAL worker fails, or one write takes over
+   * `patience` milliseconds.
+   */
   blockUntilDurable(patience: number): void {
     for (;;) {
       const durable = Atomics.load(this.#words, DURABLE_BLOCKS);
@@ -188,12 +242,17 @@ export class LaneWords {
     }
   }
 
-  /** Wakes whoever waits, though nothing has changed: they have something else to look at. */
+  /**
+   * Wakes the callers of `waitDurable` although no block became durable, so that they notice a change of other state.
+   */
   wake(): void {
     Atomics.notify(this.#words, DURABLE_BLOCKS);
   }
 
-  /** Writer: WAL worker. Set once, before the last wake-up: nothing more will become durable. */
+  /**
+   * The WAL worker reports that nothing more will become durable. It stores the flag before it wakes the waiting
+   * threads, so that they see it.
+   */
   publishFailed(): void {
     Atomics.store(this.#words, FAILED, 1);
     Atomics.notify(this.#words, DURABLE_BLOCKS);
@@ -203,18 +262,27 @@ export class LaneWords {
     return Atomics.load(this.#words, FAILED) !== 0;
   }
 
-  /** Writer: WAL worker. Milliseconds that a small commit takes; to the microsecond. */
+  /**
+   * The WAL worker reports how long a small commit takes, as a hint for `RingProducer.offer`. The word holds
+   * microseconds plus one, so that 0 means unknown.
+   */
   publishCommitTime(milliseconds: number): void {
     Atomics.store(this.#words, COMMIT_TIME, 1 + Math.min(Math.round(milliseconds * MICROSECONDS), COMMIT_TIME_MAX));
   }
 
-  /** Reader: producer. `Infinity` while nothing was committed, as for good where there is no WAL worker. */
+  /**
+   * Milliseconds that a small commit takes. It is `Infinity` until the WAL worker has reported a time, and always in a
+   * diskless store.
+   */
   get commitTime(): number {
     const word = Atomics.load(this.#words, COMMIT_TIME);
     return word === 0 ? Infinity : (word - 1) / MICROSECONDS;
   }
 
-  /** Writer: producer. Position in the slot where its slot generation ended. */
+  /**
+   * The producer reports the position at which a slot generation ended, after its last block has closed. The WAL worker
+   * loads this word after `closedBlocks`, to decide when to switch files.
+   */
   publishSlotEnd(slotIndex: number, slotSequence: number, position: number): void {
     const pages = position / PAGE_BYTES;
     assert(
@@ -229,9 +297,10 @@ export class LaneWords {
   }
 
   /**
-   * Reader: WAL worker. Where generation `slotSequence` of the slot ended; `NOT_ENDED`, or `RECYCLED` when a
-   * younger generation of the slot has ended since. The word names its slot generation: while the worker rests at the
-   * end of one, the producer may go all around the ring, and the end of another must not pass for this one's.
+   * Tells the WAL worker the position at which the slot generation `slotSequence` ended. Returns `NOT_ENDED` if it is
+   * not sealed, and `RECYCLED` if a later generation of the same slot has been sealed. The word names its slot
+   * generation because the producer may go all around the ring while the WAL worker is idle, and the worker must not
+   * mistake a later end for this one.
    */
   slotEnd(slotIndex: number, slotSequence: number): number {
     const word = Atomics.load(this.#words, slotEndWord(slotIndex)) >>> 0;
@@ -241,42 +310,55 @@ export class LaneWords {
     return ahead === 0 ? pages * PAGE_BYTES : RECYCLED;
   }
 
-  /** Writer: producer, before the slot's end, which publishes it. */
+  /**
+   * The producer notes why it seals the slot. This write is not atomic: the `publishSlotEnd` that follows makes it
+   * visible.
+   */
   setReason(slotIndex: number, reason: FlushReason): void {
     this.#words[REASONS + slotIndex] = FLUSH_REASONS.indexOf(reason);
   }
 
-  /** Reader: the store's thread, until it releases the slot. */
+  /** Tells the store's thread why the slot was sealed. The result is valid until the slot is released. */
   reason(slotIndex: number): FlushReason {
     return FLUSH_REASONS[this.#words[REASONS + slotIndex] as number] as FlushReason;
   }
 
-  /** Writer: the store's thread. The size that the slot's file should not outgrow; rounded down to pages. */
+  /**
+   * The store's thread sets the size at which the slot is sealed and its WAL file should stop growing, as on a small
+   * disk. It is rounded down to pages.
+   */
   publishSlotLimit(slotIndex: number, bytes: number): void {
     Atomics.store(this.#words, SLOT_LIMITS + slotIndex * WORD_STRIDE, Math.floor(bytes / PAGE_BYTES));
   }
 
-  /** Readers: producer, WAL worker. At most `slotBytes`, as where nobody sets one. */
+  /** Returns the slot's size limit, which is at most `slotBytes`. Without a limit, it returns `slotBytes`. */
   slotLimit(slotIndex: number, slotBytes: number): number {
     return this.#limit(SLOT_LIMITS + slotIndex * WORD_STRIDE, slotBytes);
   }
 
-  /** Writer: the store's thread. The limit of all slots by the memory budget, or 0; rounded down to pages. */
+  /** The store's thread sets each slot's share of the memory budget, or 0 for no limit. It is rounded down to pages. */
   publishBudgetLimit(bytes: number): void {
     Atomics.store(this.#words, BUDGET_LIMIT, Math.floor(bytes / PAGE_BYTES));
   }
 
-  /** Reader: producer. `Infinity` where the budget leaves slots whole. A slot generation may outgrow it. */
+  /**
+   * Each slot's share of the memory budget, or `Infinity` if the budget does not limit slots. The producer uses it to
+   * decide when to seal, and a slot generation may grow beyond it.
+   */
   get budgetLimit(): number {
     return this.#limit(BUDGET_LIMIT, Infinity);
   }
 
-  /** Writer: recovery, and then the producer, before either writes the slot up to `end`. It orders nothing. */
+  /**
+   * Notes that the slot is about to be written up to `end`, so that those bytes are zeroed before another store reuses
+   * the ring. Recovery calls this, and later the producer. The access is not atomic, because no other access depends on
+   * its order.
+   */
   touch(slotIndex: number, end: number): void {
     if (end > this.touchedBytes(slotIndex)) this.#words[TOUCHED + slotIndex] = alignUp(end, PAGE_BYTES);
   }
 
-  /** Behind these, the slot has never been written. */
+  /** Returns the position from which the slot has never been written. */
   touchedBytes(slotIndex: number): number {
     return this.#words[TOUCHED + slotIndex] as number;
   }

@@ -1,23 +1,30 @@
 /**
- * A log position is one number that orders every byte of a lane: the bytes that its slot generations have used since
- * the lane was opened. It is never stored, and it stays exact however many slot generations a store has had.
+ * Converts between positions in slots and log positions. A log position is one number that orders all bytes of a lane:
+ * it counts the bytes that the lane's slot generations have used since the lane was opened. It is never stored and
+ * restarts at each opening, so it stays a safe integer however old the store is.
  */
 import { assert } from '../base/assert.ts';
 import { type RingGeometry, slotBase } from './geometry.ts';
 
 export class LogPositions {
   readonly #geometry: RingGeometry;
-  /** Where the slot generations begin that may still be in the ring, and the current one, oldest first. */
+  /**
+   * The log position at which each slot generation begins, from the one numbered `#oldest` to the current one. That
+   * covers all that may still be in the ring.
+   */
   readonly #starts: number[] = [0];
   #oldest: number;
 
-  /** The log begins with that slot generation. Recovered ones lie before it, each as long as a slot. */
+  /**
+   * Log position 0 is the start of the slot generation `slotSequence`. Recovered slot generations have negative log
+   * positions, and each counts as a whole slot.
+   */
   constructor(geometry: RingGeometry, slotSequence: number) {
     this.#geometry = geometry;
     this.#oldest = slotSequence;
   }
 
-  /** Of a position in a slot generation that is not released yet. */
+  /** Returns the log position of `position` in a slot generation that is not released yet. */
   of(slotSequence: number, position: number): number {
     const index = slotSequence - this.#oldest;
     assert(index < this.#starts.length, 'a slot generation has no log positions before it begins');
@@ -25,7 +32,7 @@ export class LogPositions {
     return start + Math.min(0, index) * this.#geometry.slotBytes + position;
   }
 
-  /** The current slot generation ends at that position in its slot, and the next one begins. */
+  /** Notes that the current slot generation ends at `endPosition` in its slot, and that the next one begins. */
   endSlotGeneration(endPosition: number): void {
     const starts = this.#starts;
     starts.push((starts.at(-1) as number) + endPosition);

@@ -1,9 +1,32 @@
 /**
- * The producer's side of a ring: hands out space in the open block, closes blocks, and moves from slot to slot. Runs on
- * the one thread that owns the lane and knows nothing of what the bytes mean.
+ * The ring is the shared memory through which one appending thread hands bytes to the *WAL worker*, the thread that
+ * writes the WAL. Neither takes a lock, copies the bytes or sends a message for an append. In this folder, the
+ * *producer* is whichever thread appends to the lane, and the *store's thread* is the one that opened the store.
  *
- * A generation of a slot is free again only when `release` says so; until then the ring is full and `reserve` answers
- * -1.
+ * A ring is divided into slots (`geometry.ts`), which are used in rotation. One use of a slot is a *slot generation*.
+ * It holds *blocks* (`block-format.ts`), each a checksummed series of *frames*, which are encoded records. Slot
+ * generations and blocks have rising *sequence* numbers. A *position* counts bytes in a slot, an *index* in the whole
+ * ring, and a *log position* in all that the lane has written (`log-positions.ts`).
+ *
+ * The threads coordinate through *words*, which are integers in the ring's first 64 KiB (`lane-words.ts`), and wake the
+ * WAL worker with the *doorbell* (`doorbell.ts`). On a slow disk, a third thread, the *compressor*, compresses blocks
+ * before they are written (`handover-words.ts`, `compressed-areas.ts`).
+ *
+ * Every byte has one writer at a time, and no thread sees a partial write, because a block passes through four states:
+ * 1. **Open.** The producer writes frames and the header.
+ * 2. **Closed.** The producer has *published* the block by storing a word. The WAL worker fills in the checksum, the
+ *    write start and the padding, and writes the block. One write with its sync is a *commit*.
+ * 3. **Durable.** The block is read-only, and readers may use it. A flush waits until the whole slot is sealed and
+ *    durable.
+ * 4. **Released.** The slot's segment is stored and readers no longer use the slot, so the producer may overwrite it.
+ *    If no slot is free, the ring is *full*.
+ *
+ * Several *ticks* (callbacks of the event loop, each with its promise callbacks) can share a block. Whenever the
+ * application's code runs, such a *shared* block is *parked*: it is complete and valid, and the WAL worker may close
+ * it, in case the producer is blocked or gone. The producer *resumes* the block to add more.
+ *
+ * `RingProducer` is the producer's side. It hands out space in the open block, closes blocks and seals slots. It does
+ * not know what the frames mean.
  */
 import { assert } from '../base/assert.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
@@ -16,7 +39,10 @@ import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase, slotIndexOf } from '
 import { LaneWords } from './lane-words.ts';
 import { LogPositions } from './log-positions.ts';
 
-/** Where a lane goes on: after recovery, or 0 and 0 in a new store. */
+/**
+ * The sequences of a lane's first slot generation and first block. Recovery supplies them, and both are 0 in a new
+ * store.
+ */
 export interface LaneStart {
   readonly slotSequence: number;
   readonly blockSequence: number;
@@ -27,32 +53,38 @@ export interface LaneIdentity {
   readonly storeId: Uint8Array;
 }
 
-/** Told of each step of a producer, inside the call that takes it. */
+/** Is told of each step that a `RingProducer` takes, synchronously. */
 export interface ProducerObserver {
-  /** The open block is about to close or be parked: maybe the last moment to write into it. */
+  /** Called before the open block is closed or parked. This may be the observer's last chance to write into it. */
   closing(): void;
-  /** A block was published. `nextBlock` is one past its sequence, `logEnd` the log position one past its bytes. */
+  /**
+   * Called when a block has been closed. `nextBlock` is the next block's sequence, and `logEnd` the log position of the
+   * closed block's end.
+   */
   closed(nextBlock: number, logEnd: number): void;
-  /** A slot generation ended. */
+  /** Called when a slot generation has been sealed. */
   sealed(slot: SealedSlot, reason: FlushReason): void;
 }
 
 /** A slot generation that takes no more blocks. */
 export interface SealedSlot {
   readonly slotSequence: number;
-  /** End of its last block, as a position in the slot. */
+  /** The position in the slot at which the last block ends. */
   readonly endPosition: number;
-  /** Sequence of its last block. */
+  /** The sequence of the last block. */
   readonly lastBlock: number;
 }
 
 const NO_BLOCK = -1;
-/** A tick with more calls than this is worth a block of its own, which saves parking after each. */
+/**
+ * If a tick makes more calls than this, its block is closed instead of parked. That many appends are worth a block of
+ * their own, and parking after each would cost more.
+ */
 const SHARING_CALLS_MAX = 32;
 
 export class RingProducer {
   readonly geometry: RingGeometry;
-  /** The whole ring. Positions handed out index it. */
+  /** The whole ring. The indexes that `reserve` returns point into it. */
   readonly bytes: Uint8Array;
   readonly view: DataView;
   readonly words: LaneWords;
@@ -61,10 +93,13 @@ export class RingProducer {
   readonly #identity: LaneIdentity;
   readonly #doorbell: Pick<Doorbell, 'ring'>;
   readonly #observer: ProducerObserver;
-  /** Slot generations up to this one are free. */
+  /** The sequence of the newest slot generation that is free. All older ones are free too. */
   #released: number;
   #slotSequence: number;
-  /** Whether the current slot has been opened; otherwise its memory may still hold an unreleased slot generation. */
+  /**
+   * Whether the current slot generation has begun to use its slot. Until then, the slot may still hold an unreleased
+   * one.
+   */
   #slotOpen = false;
   #base = 0;
   /** Log position at which the current slot generation begins. */
@@ -76,22 +111,27 @@ export class RingProducer {
   #position = 0;
   /** End of the space the open block may grow into. */
   #blockLimit = 0;
-  /** Room behind that, for what is written as the block closes. */
+  /** The bytes after `#blockLimit` that are set aside for what the observer writes in `closing`. */
   #withheld = 0;
-  /** Where the open block is offered next. */
+  /** The index that the open block must reach before `offer` next considers closing it. */
   #offerAt = Infinity;
   #hasHeaders = false;
-  /** Whether the open block has been parked. */
+  /** Whether the open block has ever been parked. */
   #isShared = false;
-  /** Its limit while it is parked, and otherwise 0. Nothing fits meanwhile, so every write passes `reserve`. */
+  /**
+   * While the block is parked, this saves its `#blockLimit`, and otherwise it is 0. `#blockLimit` is 0 for that time,
+   * so that nothing fits and every write has to resume the block first.
+   */
   #parkedLimit = 0;
-  /** What it had withheld before that. */
+  /** The value that `#withheld` had before the block was parked. */
   #parkedWithheld = 0;
-  /** Of a shared block, the payload that earlier ticks have written. */
+  /** The bytes of frames that earlier ticks have written into the shared block. */
   #settledBytes = 0;
-  /** Of this tick. */
+  /** The number of appending calls in this tick. */
   #calls = 0;
-  /** While it is shut, the WAL worker hears of no block. */
+  /**
+   * While this gate is shut, closed blocks are not published. A store with a replica keeps it shut until it may write.
+   */
   #gate: ChangeGate | undefined;
   /** The log position from which no block is opened. See `within`. */
   #pauseAt = Infinity;
@@ -129,12 +169,12 @@ export class RingProducer {
     return this.#slotSequence;
   }
 
-  /** Whether a block is open and holds at least one byte. */
+  /** Whether a block is open. */
   get hasOpenBlock(): boolean {
     return this.#blockStart !== NO_BLOCK;
   }
 
-  /** Of the open block, with its header. */
+  /** The bytes of the open block, including its header. */
   get openBytes(): number {
     return this.hasOpenBlock ? this.#position - this.#blockStart : 0;
   }
@@ -144,7 +184,7 @@ export class RingProducer {
     return this.#slotOpen ? this.#position - this.#base : 0;
   }
 
-  /** Slot generations that are not free: the current one included, once open. */
+  /** The number of slot generations that are not released, including the current one once it has begun. */
   get slotsInUse(): number {
     return this.#slotSequence - this.#released - (this.#slotOpen ? 0 : 1);
   }
@@ -154,19 +194,19 @@ export class RingProducer {
     return this.#slotSequence - this.geometry.slots > this.#released;
   }
 
-  /** Bytes that fit the open block right where it ends. */
+  /** The bytes that can still be added to the open block. */
   get room(): number {
     return this.#blockLimit - this.#position;
   }
 
-  /** Whether `bytes` more fit the open block right where it ends. */
+  /** Whether `bytes` more can be added to the open block. */
   fits(bytes: number): boolean {
     return this.#position + bytes <= this.#blockLimit;
   }
 
   /**
-   * Finds room for `bytes` (a multiple of 8) in one block and returns its index in the ring; -1 when the ring is full.
-   * Closes the open block, and seals the slot, when they have no room. The space is taken by `advance`.
+   * Finds room for `bytes` in one block and returns its index in the ring, or -1 if the ring is full. It closes the
+   * open block, and seals the slot, if they lack the room. The caller then takes the space with `advance`.
    */
   reserve(bytes: number): number {
     if (this.fits(bytes) || (this.#resume() && this.fits(bytes))) return this.#position;
@@ -176,7 +216,8 @@ export class RingProducer {
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
     if (this.#slotOpen && this.#position + needed > this.#slotLimit) this.sealSlot();
     if (!this.#slotOpen && !this.#openSlot()) return -1;
-    // The first block of a slot generation may exceed the limit of its slot.
+    // The first block of a slot generation may exceed the slot's size limit, so that a large record or batch always
+    // fits.
     this.#slotLimit = Math.max(this.#slotLimit, alignUp(this.#position + needed, PAGE_BYTES));
     this.#blockStart = this.#position;
     this.#position += BLOCK_HEADER_BYTES;
@@ -187,8 +228,8 @@ export class RingProducer {
   }
 
   /**
-   * Runs `write`, to which the ring looks full once the log has grown by `bytes`. The open block can still be filled,
-   * so this never divides records that must share a block.
+   * Runs `write`, and makes `reserve` report a full ring once the log has grown by `bytes`. The open block can still be
+   * filled, so this never divides records that must share a block.
    */
   within(bytes: number, write: () => void): void {
     this.#pauseAt = this.logEnd + bytes;
@@ -209,7 +250,7 @@ export class RingProducer {
     this.#withheld += bytes;
   }
 
-  /** The open block holds a record with headers, and gets the version that says so. */
+  /** Notes that the open block holds a record with headers, so that the block gets the format version for those. */
   markHeaders(): void {
     this.#hasHeaders = true;
   }
@@ -225,9 +266,12 @@ export class RingProducer {
   }
 
   /**
-   * Publishes the open block, if it is worth a write, where the WAL worker has nothing else of this lane: it then
-   * writes while this thread goes on. `elapsed`: milliseconds that this thread has been at it. Below the time of a
-   * commit, that much more is not likely to come, and what does come would wait for a second commit.
+   * Called after an append. Closes the open block in the middle of a tick if the WAL worker has nothing else of this
+   * lane to write, so that encoding and writing overlap. It checks once for every 64 KiB, and never closes a shared
+   * block for this reason.
+   *
+   * `elapsed` returns the milliseconds since the tick began. The block stays open until the tick has lasted as long as
+   * a commit takes. A shorter tick is likely to end soon, and its remaining appends would wait for two commits.
    */
   offer(elapsed: () => number): void {
     this.repark();
@@ -240,16 +284,23 @@ export class RingProducer {
     this.#calls = 0;
   }
 
-  /** Before a call returns to its caller, who may block the thread: what earlier ticks have parked is parked again. */
+  /**
+   * Parks a shared block again. Every appending call does this before it returns, because the application may then
+   * block the thread, which must not keep the appends of earlier ticks off the disk.
+   */
   repark(): void {
     this.#calls += 1;
     if (this.#isShared) this.#park();
   }
 
-  /** Resumes the parked block to rewrite this tick's part, from `end` on. Returns false if it is not parked. */
+  /**
+   * Resumes the parked block and moves its end back to `end`, so that this tick can extend its last frame. Returns
+   * false if the block is not parked, or the WAL worker has closed it.
+   */
   reopen(end: number): boolean {
     if (this.#parkedLimit === 0 || !this.#resume()) return false;
-    // If the thread is terminated now, the block is written as its header has it, which must not split an atomic group.
+    // If the thread is terminated now, the block is written as its header describes it. So the header is shrunk to the
+    // frames of earlier ticks, lest it cover a part of an append that must be atomic.
     assert(end > this.#blockStart + BLOCK_HEADER_BYTES + this.#settledBytes, 'what earlier ticks have written stays');
     resizeBlock(this.view, this.#blockStart, this.#settledBytes, this.#hasHeaders);
     this.#position = end;
@@ -257,7 +308,9 @@ export class RingProducer {
     return true;
   }
 
-  /** After a tick: leaves the block open for more, and lets the WAL worker close it if none comes in time. */
+  /**
+   * Called after a tick. Leaves the block open for later ticks, and lets the WAL worker close it if none comes in time.
+   */
   park(): void {
     this.#park();
     this.#settledBytes = this.openBytes - BLOCK_HEADER_BYTES;
@@ -299,13 +352,16 @@ export class RingProducer {
     return true;
   }
 
-  /** Closed blocks stay in the ring while the gate is shut. */
+  /** Keeps closed blocks from the WAL worker whenever `gate` is shut, and publishes them when it opens. */
   holdBehind(gate: ChangeGate): void {
     this.#gate = gate;
     gate.whenOpened(() => (this.#isShared ? this.closeBlock() : this.#publish()));
   }
 
-  /** Returns false if the WAL worker has closed the block, which then stays as it was parked. */
+  /**
+   * Takes the block back if it is parked. Returns false if the WAL worker has closed it, and the block must then stay
+   * as it was parked.
+   */
   #resume(): boolean {
     if (this.#parkedLimit === 0) return true;
     if (!this.words.resume(this.#blockSequence)) return false;
@@ -314,7 +370,7 @@ export class RingProducer {
     return true;
   }
 
-  /** Makes the open block fit to be written as it is. */
+  /** Lets the observer finish its frames and writes the header, so that the open block can go to the WAL as it is. */
   #complete(): void {
     this.#blockLimit += this.#withheld;
     this.#withheld = 0;
@@ -341,7 +397,10 @@ export class RingProducer {
     this.#doorbell.ring();
   }
 
-  /** Ends the current slot generation; `undefined` when it holds nothing. The next `reserve` opens another. */
+  /**
+   * Seals the current slot generation and returns it, or returns `undefined` if it is empty. The next `reserve` begins
+   * another.
+   */
   sealSlot(reason: FlushReason = 'full'): SealedSlot | undefined {
     this.closeBlock();
     if (!this.#slotOpen || this.#position === this.#base + FIRST_BLOCK_POSITION) return undefined;
@@ -362,7 +421,7 @@ export class RingProducer {
     return sealed;
   }
 
-  /** Frees a slot generation and all older ones: their records are safe elsewhere. */
+  /** Frees a slot generation and all older ones, whose records are now in segments. */
   release(slotSequence: number): void {
     assert(slotSequence > this.#released, 'slots are released in order');
     assert(slotSequence < this.#slotSequence, 'only sealed slots are released');

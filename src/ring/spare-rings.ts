@@ -1,6 +1,10 @@
 /**
- * Rings of closed stores, for the stores that are opened next. Only a garbage collection in every thread that has seen
- * shared memory frees it, and its size does not make one come sooner.
+ * Keeps the rings of closed stores for the stores that are opened next. Shared memory is freed only after a garbage
+ * collection in every thread that has seen it, and its size does not make a collection come sooner.
+ *
+ * A ring is zeroed before it is reused, because the padding of blocks or a salvage of a corrupt WAL could otherwise
+ * carry old bytes into the next store's files. A store does not give back a ring that may still be in use: if the store
+ * has failed, has unflushed records or is being backed up, or if a producer still has the lane.
  */
 import type { Sliced } from '../base/slices.ts';
 import { KIB } from '../limits/limits.ts';
@@ -14,29 +18,29 @@ const STEP_BYTES: number = 64 * KIB;
 const STEP_WORK = 16;
 
 export class SpareRings {
-  /** Oldest first. */
+  /** The spare rings, oldest first. They are held weakly, so the garbage collector may free them. */
   #spare: WeakRef<SharedArrayBuffer>[] = [];
-  /** The newest of them while there are holders. */
+  /** Strong references to the newest spare rings, which are kept only while a `hold` lasts. */
   #kept: SharedArrayBuffer[] = [];
   #holders = 0;
 
-  /** As `allocateRing`: all of it is zero. */
+  /** Returns a spare ring of the right size, or a new one. All of its bytes are zero. */
   take(geometry: RingGeometry, hasAreas = false): SharedArrayBuffer {
     const rings = this.#spare.flatMap((spare) => spare.deref() ?? []);
     const ring = rings.findLast(({ byteLength }) => byteLength === ringBytes(geometry, hasAreas));
     this.#spare = rings.filter((other) => other !== ring).map((other) => new WeakRef(other));
-    // The collector may need the others to make room for a new one.
+    // If no spare ring fits, the others are let go, so that the garbage collector can make room for the new one.
     this.#kept = ring === undefined ? [] : this.#kept.filter((other) => other !== ring);
     return ring ?? allocateRing(geometry, hasAreas);
   }
 
-  /** No thread may read or write the ring again. */
+  /** Zeroes the ring in steps and makes it a spare. No thread may read or write it after this call. */
   *giveBack(ring: SharedArrayBuffer, geometry: RingGeometry): Sliced<void> {
     const zeros = Buffer.alloc(STEP_BYTES);
     for (const [start, end] of touchedRanges(ring, geometry)) {
       for (let at = start; at < end; at += STEP_BYTES) {
         const step = new Uint8Array(ring, at, Math.min(STEP_BYTES, end - at));
-        // Writing to a page that was never written would make it take memory.
+        // Bytes that are already zero are skipped, because writing to an untouched page would make it take memory.
         if (zeros.compare(step, 0, step.length, 0, step.length) !== 0) step.set(zeros.subarray(0, step.length));
         yield STEP_WORK;
       }
@@ -46,8 +50,9 @@ export class SpareRings {
   }
 
   /**
-   * Keeps the newest from the collector until the result is called, once. An open store may keep pool workers alive,
-   * whose garbage would hold on to a ring that this thread can no longer find.
+   * Keeps the newest spare rings from the garbage collector until the returned function is called, which must happen
+   * only once. An open store may keep pool threads alive whose garbage still refers to a ring. If this thread dropped
+   * that ring, it would be neither freed nor reusable.
    */
   hold(): () => void {
     this.#holders += 1;
@@ -63,7 +68,7 @@ export function touchedBytes(ring: SharedArrayBuffer, geometry: RingGeometry): n
   return touchedRanges(ring, geometry).reduce((sum, [start, end]) => sum + end - start, 0);
 }
 
-/** Outside of these, the ring is zero. */
+/** Returns the ranges of the ring that may have been written. All other bytes are zero. */
 function touchedRanges(ring: SharedArrayBuffer, geometry: RingGeometry): (readonly [start: number, end: number])[] {
   const words = new LaneWords(ring);
   const slots = Array.from({ length: geometry.slots }, (_, index) => {
