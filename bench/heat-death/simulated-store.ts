@@ -4,7 +4,7 @@
  * blocks count as durable when they are closed.
  */
 import { join } from 'node:path';
-import { ManualClock, SteadyTime } from '../../src/base/clock.ts';
+import { ManualClock } from '../../src/base/clock.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { Background } from '../../src/base/background.ts';
 import { systemTimers } from '../../src/base/timers.ts';
@@ -23,14 +23,14 @@ import { TrackingState } from '../../src/record/tracking-state.ts';
 import { allocateDoorbell, Doorbell } from '../../src/ring/doorbell.ts';
 import { allocateRing } from '../../src/ring/geometry.ts';
 import { RingProducer } from '../../src/ring/producer.ts';
-import { Collector } from '../../src/deletion/garbage/collector.ts';
-import { Janitor } from '../../src/deletion/janitor.ts';
+import type { Deletion } from '../../src/deletion/deletion.ts';
 import { FrameAppender, type WritableStreamState } from '../../src/append/frame-appender.ts';
 import type { TrackingSource } from '../../src/append/control-frames.ts';
 import { StreamTracker } from '../../src/offsets/wal/tracker.ts';
 import { holdsBelow } from '../../src/tracking/tracking-loader.ts';
 import type { TrackingSettings } from '../../src/offsets/tracking-policy.ts';
 import { SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
+import { deletionOf } from '../../test/support/deletion.ts';
 import { type RetentionOf, retentionOf } from '../../test/support/retention.ts';
 import { Timers } from './timers.ts';
 
@@ -72,7 +72,7 @@ export class SimulatedStore {
   readonly #memtable: Memtable;
   readonly #appender: FrameAppender;
   readonly #flush: FlushScheduler;
-  readonly #janitor: Janitor;
+  readonly #deletion: Deletion;
   readonly #agent: CompactionAgent;
   /** When the open slot generation began; `undefined` while it is empty. */
   #slotGenerationSince: number | undefined;
@@ -116,18 +116,9 @@ export class SimulatedStore {
     this.#appender = new FrameAppender(ring, this.#producer, this.#memtable);
     this.#flush = this.#makeFlush();
     this.tracker = this.#makeTracker();
-    const { retention, trimming } = this.#makeRetention();
+    const { trimming } = this.#makeRetention();
     const background = new Background(clock, systemTimers);
-    const parts = {
-      coordinator: this.coordinator,
-      objects: this.#objects,
-      retention,
-      trimming,
-      background,
-      shared: false,
-    };
-    const collector = new Collector(this.coordinator, this.#objects);
-    this.#janitor = new Janitor({ ...parts, collector, time: new SteadyTime(clock) });
+    this.#deletion = deletionOf(this.coordinator, this.#objects, clock, { trimming, background });
     this.#agent = this.#makeAgent(background);
   }
 
@@ -148,7 +139,7 @@ export class SimulatedStore {
 
   /** Retention, and objects whose grace has passed. */
   async clean(): Promise<void> {
-    await this.#janitor.round();
+    await this.#deletion.keepHouse();
   }
 
   async compact(): Promise<void> {

@@ -24,7 +24,8 @@ export async function overdueBytes(source: RecordSource, settings: CompactionSet
 
 async function expiredObjects(source: RecordSource, now: number): Promise<Set<string>> {
   const { coordinator } = source;
-  const [expired, slicer] = [new Set<string>(), new Slicer()];
+  const expired = new Set<string>();
+  const slicer = new Slicer();
   for await (const page of pagesOfStreams(coordinator, await coordinator.dueStreams('records'))) {
     for (const { streamId, config } of page) {
       await slicer.spend(STREAM_WORK);

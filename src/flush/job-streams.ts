@@ -13,6 +13,7 @@ type Ring = Pick<FlushJob, 'ring' | 'geometry'>;
 const CODECS_SENT_WHOLE = 256;
 /** A query waits for the manifest write under way, so many go together. */
 const QUERIES_AT_ONCE = 1_024;
+const QUERY_WORK = 4;
 
 function* visitStreams(
   { ring, geometry }: Ring,
@@ -59,7 +60,7 @@ export async function logStartsOf(
   };
   for (let from = 0; from < streamIds.length; from += QUERIES_AT_ONCE) {
     await Promise.all(streamIds.slice(from, from + QUERIES_AT_ONCE).map(ask));
-    await slicer.spend(4 * Math.min(QUERIES_AT_ONCE, streamIds.length - from));
+    await slicer.spend(QUERY_WORK * Math.min(QUERIES_AT_ONCE, streamIds.length - from));
   }
   return logStarts;
 }

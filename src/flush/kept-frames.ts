@@ -61,7 +61,10 @@ function copyFrame(frame: Uint8Array, header: FrameHeader, range: KeptRange, cop
   const view = viewOf(frame);
   const skipped = Math.max(0, range.from - header.firstOffset);
   const head = FRAME_HEADER_BYTES + header.extensionBytes;
-  let [start, end, userBytes, flags] = [head, head, 0, header.flags & ~FRAME_FLAG.headers];
+  let start = head;
+  let end = head;
+  let userBytes = 0;
+  let flags = header.flags & ~FRAME_FLAG.headers;
   for (let index = 0; index < header.recordCount; index += 1) {
     const valueBytes = view.getUint32(end, true);
     const keyWord = view.getUint32(end + 4, true);

@@ -9,6 +9,9 @@ import type { BatchCommit, CommitAnswer, Coordinator } from '../coordinator/coor
 import type { WithContent } from '../coordinator/inline-objects.ts';
 import type { FlushedRun } from './flush-job.ts';
 
+const RUN_WORK = 0.5;
+const PART_WORK = 1;
+
 /** What a batch does to one stream. */
 export interface LocalPart extends Omit<BatchPart, 'run'> {
   /** Where it stands among the stream's frames. */
@@ -31,7 +34,7 @@ export function* splitsOf(batches: readonly LocalBatch[]): Sliced<Map<number, nu
     for (const { streamId, localOffset, records } of parts) {
       const ofStream = splits.getOrInsert(streamId, []);
       for (const split of [localOffset, localOffset + records]) if (split !== ofStream.at(-1)) ofStream.push(split);
-      yield 1;
+      yield PART_WORK;
     }
   }
   return splits;
@@ -71,7 +74,7 @@ function* inLogOrder(
 ): Sliced<{ readonly batches: BatchPart[][]; readonly indexes: Map<LocalBatch, number> }> {
   /** By stream id, the index of its first run that is in no batch yet. */
   const next = new Map<number, number>();
-  yield* visit(runs, 0.5, ({ streamId }, index) => next.has(streamId) || next.set(streamId, index));
+  yield* visit(runs, RUN_WORK, ({ streamId }, index) => next.has(streamId) || next.set(streamId, index));
   const batches: BatchPart[][] = [];
   const indexes = new Map<LocalBatch, number>();
   const partOf = ({ streamId, localOffset, records, expectedOffset, offsets }: LocalPart): BatchPart => {
@@ -84,7 +87,7 @@ function* inLogOrder(
     return { streamId, expectedOffset, offsets, run };
   };
   for (const batch of local) {
-    const parts = yield* mapped(batch.parts, 1, partOf);
+    const parts = yield* mapped(batch.parts, PART_WORK, partOf);
     indexes.set(batch, batches.push(parts) - 1);
   }
   return { batches, indexes };

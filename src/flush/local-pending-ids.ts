@@ -3,13 +3,15 @@ import { mapped, type Sliced } from '../base/slices.ts';
 import type { CommitRun, PendingLastId } from '../coordinator/coordinator.ts';
 import type { FlushedRun } from './flush-job.ts';
 
+const RUN_WORK = { withoutIds: 0.1, withIds: 2 };
+
 /** By stream id, in the order of the stream's runs; offsets are those of the slot generation's frames. */
 export type LocalPendingIds = ReadonlyMap<number, readonly PendingLastId[]>;
 
 /** Gives each run the pending ids of its records. Their offsets then count from the start of the run, like its own. */
 export function withPendingIds(runs: readonly FlushedRun[], pendingIds: LocalPendingIds): Sliced<CommitRun[]> {
   let taken = 0;
-  return mapped(runs, pendingIds.size === 0 ? 0.1 : 2, (run, index) => {
+  return mapped(runs, pendingIds.size === 0 ? RUN_WORK.withoutIds : RUN_WORK.withIds, (run, index) => {
     const ofStream = pendingIds.get(run.streamId);
     if (ofStream === undefined) return run;
     if (runs[index - 1]?.streamId !== run.streamId) taken = 0;

@@ -115,20 +115,18 @@ export interface FlushCounters {
   refusedRuns: number;
 }
 
-const NOTHING_FLUSHED: Readonly<FlushCounters> = {
-  segments: 0,
-  records: 0,
-  storedBytes: 0,
-  running: 0,
-  waiting: 0,
-  retries: 0,
-  refusedRuns: 0,
-};
-
 export class FlushScheduler {
   /** The ids of the streams that it has committed records of. Each pass of retention empties it. */
   readonly grown: Set<number> = new Set();
-  readonly counters: FlushCounters = { ...NOTHING_FLUSHED };
+  readonly counters: FlushCounters = {
+    segments: 0,
+    records: 0,
+    storedBytes: 0,
+    running: 0,
+    waiting: 0,
+    retries: 0,
+    refusedRuns: 0,
+  };
   /** Deleted streams whose records the jobs to come leave out. */
   readonly omitted: Set<number> = new Set();
   readonly #options: FlushOptions;

@@ -16,6 +16,8 @@ const NO_STREAM = 0;
 /** The first entry stays unused. */
 const NO_LINK = 0;
 const FIRST_LINKS = 256;
+const STEP_FRAMES = 1024;
+const STEP_WORK = 256;
 
 /**
  * Walks every block of the slot generations, oldest first. Their bytes were checked when they were produced or
@@ -70,7 +72,7 @@ export function* visitFrames(
       const streamId = view.getUint32(at + FRAME_FIELD.streamId, true);
       if (streamId !== NO_STREAM) visit(streamId, at);
       at += view.getUint32(at + FRAME_FIELD.frameBytes, true);
-      if (++frames % 1024 === 0) yield 256;
+      if (++frames % STEP_FRAMES === 0) yield STEP_WORK;
     }
     block += blockBytes(payloadBytes);
   }

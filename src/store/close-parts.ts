@@ -6,7 +6,7 @@ import type { StoreParts } from './parts.ts';
 import type { WritingSide } from './writing-side.ts';
 
 export function closeParts(parts: StoreParts, order: CallOrder, writing?: WritingSide): Promise<void> {
-  const { writer, upkeep, journals, replica, bystander, closePool, fileThread, lock } = writing ?? {};
+  const { writer, deletion, replica, bystander, closePool, fileThread, lock } = writing ?? {};
   // A disk that has failed is left alone; one that is only full needs what is deleted.
   const failure = writer?.lane.failure;
   const isSound = failure === undefined || isMillraceError(failure, 'ERR_MILLRACE_DISK_FULL');
@@ -15,10 +15,8 @@ export function closeParts(parts: StoreParts, order: CallOrder, writing?: Writin
     // First: the others may be waiting for the flush.
     async () => writing && closeWriter(writing, order),
     async () => replica?.departure.sendLast(),
-    async () => upkeep?.stopCompaction(writer?.lane.failure),
-    async () => {
-      await Promise.all([upkeep?.janitor.stop(isSound), journals?.stop(isSound)]);
-    },
+    async () => deletion?.stopCompaction(writer?.lane.failure),
+    async () => deletion?.stopHousekeeping(isSound),
     async () => replica?.departure.sendRest(),
     async () => closePool?.(),
     async () => fileThread?.stop(),

@@ -2,7 +2,7 @@
 import { compressionStats } from '../wal/compression-state.ts';
 import type { CoordinatorStats } from '../coordinator/coordinator.ts';
 import { NO_REQUESTS, partTally, type RequestTally } from '../object/request-tally.ts';
-import type { JanitorCounters } from '../deletion/janitor.ts';
+import type { HousekeepingCounters } from '../deletion/deletion.ts';
 import type { OrphanReport } from '../deletion/garbage/orphans.ts';
 import type { StoreParts } from './parts.ts';
 import type { MemoryStats, StoreStats } from './stats/stats.ts';
@@ -11,7 +11,7 @@ import type { MemoryStats, StoreStats } from './stats/stats.ts';
 export interface StatsSources {
   /** The coordinator's counts. */
   readonly objects: CoordinatorStats;
-  readonly housekeeping: Readonly<JanitorCounters> | undefined;
+  readonly housekeeping: Readonly<HousekeepingCounters> | undefined;
   readonly orphans: OrphanReport | undefined;
 }
 

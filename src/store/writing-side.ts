@@ -1,5 +1,5 @@
 /** The side of a store that a read-only one lacks: its writer, and the removal of data that runs beside it. */
-import { Upkeep, type UpkeepParts } from '../deletion/deletion.ts';
+import { Deletion, type DeletionParts } from '../deletion/deletion.ts';
 import { Trimming } from '../deletion/retention/trimming.ts';
 import type { Removals } from '../read/removals.ts';
 import type { StoreParts, WritingParts } from './parts.ts';
@@ -7,15 +7,15 @@ import { tellTrim } from './store-events.ts';
 
 export interface WritingSide extends WritingParts {
   readonly trimming: Trimming;
-  readonly upkeep: Upkeep;
+  readonly deletion: Deletion;
 }
 
-/** Connects the trims of a store to its readers, trackers, compaction and events. The caller starts the upkeep. */
+/** Connects the trims of a store to its readers, trackers, compaction and events. The caller starts `deletion`. */
 export function writingSide(
   parts: StoreParts,
   writing: WritingParts,
   removals: Removals,
-  store: Pick<UpkeepParts, 'time' | 'consumers' | 'deleteEmptied'>,
+  store: Pick<DeletionParts, 'time' | 'consumers' | 'deleteEmptied'>,
 ): WritingSide {
   const { announcer, coordinator, shared } = parts;
   const { writer, compaction } = writing;
@@ -32,5 +32,5 @@ export function writingSide(
       if (moved && announcer.isHeard('trim')) await tellTrim(announcer, coordinator, streamId, firstOffset);
     },
   });
-  return { ...writing, trimming, upkeep: new Upkeep({ ...parts, ...writing, ...store, trimming }) };
+  return { ...writing, trimming, deletion: new Deletion({ ...parts, ...writing, ...store, trimming }) };
 }

@@ -1,17 +1,16 @@
 /** The retention of a store, over a bare coordinator. */
-import { Background } from '../../src/base/background.ts';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { ClockTrust } from '../../src/deletion/retention/clock-trust.ts';
 import { Retention } from '../../src/deletion/retention/retention.ts';
 import { Trimming, type TrimmingHost } from '../../src/deletion/retention/trimming.ts';
-import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 
 export interface RetentionOf {
   readonly retention: Retention;
   readonly trimming: Trimming;
   /** Of each trim. */
   readonly trimmed: [streamId: number, firstOffset: number][];
+  readonly failures: unknown[];
 }
 
 /** It has no segments to read, so only whole runs expire. */
@@ -21,6 +20,7 @@ export function retentionOf(
   host: Partial<TrimmingHost> = {},
 ): RetentionOf {
   const trimmed: RetentionOf['trimmed'] = [];
+  const failures: unknown[] = [];
   const trimming = new Trimming({
     coordinator,
     hasTruncations: () => false,
@@ -31,11 +31,12 @@ export function retentionOf(
     coordinator,
     segments: undefined as never,
     trimming,
-    background: new Background(clock, new SimulatedTime()),
+    clock,
+    failed: (error) => void failures.push(error),
     clockTrust: new ClockTrust(clock),
     deleteEmptied: async () => undefined,
   });
-  return { retention, trimming, trimmed };
+  return { retention, trimming, trimmed, failures };
 }
 
 export async function trimRuns(coordinator: Coordinator, clock?: Clock): Promise<[number, number][]> {

@@ -4,7 +4,7 @@
  */
 import type { StreamRow } from './rows.ts';
 
-/** The writer looks after each batch, and the janitor sends one at least this often. */
+/** The writer looks after each batch, and housekeeping sends one at least this often. */
 const LOOK_INTERVAL = 10_000;
 
 export class DeadMetadata {

@@ -225,7 +225,8 @@ export class Collector {
 
   /** Goes round all that are due, so that objects which never go hold back no newer ones. */
   async #due(atOnce: number): Promise<string[]> {
-    const [passed, waiting] = [this.#passed, this.#waiting];
+    const passed = this.#passed;
+    const waiting = this.#waiting;
     const limit = this.#kept.objects + passed + atOnce;
     const keys = await (waiting === undefined
       ? this.#coordinator.objectsToDelete(limit)

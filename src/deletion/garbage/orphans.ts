@@ -6,12 +6,12 @@
 import type { SteadyTime } from '../../base/clock.ts';
 import type { ObjectCoordinator, StatusCoordinator } from '../../coordinator/coordinator.ts';
 import { flag, shown } from '../../errors/argument-checks.ts';
-import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
+import { MillraceError } from '../../errors/millrace-error.ts';
 import { checkOptionNames } from '../../errors/option-names.ts';
 import { checkedDelete } from '../../object/checked-delete.ts';
 import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
 import { type DurationInput, toMilliseconds } from '../../units/values.ts';
-import { unfinishedBefore } from '../janitor.ts';
+import { isSweepRefused, unfinishedBefore } from './unfinished.ts';
 
 /** How orphans are looked for. */
 export interface OrphanOptions {
@@ -55,12 +55,6 @@ const ORPHAN_AGE_MIN = 3_600_000;
 /** Keys of one question to the coordinator, and of one deletion. */
 const BATCH = 1_000;
 const NAMED_MAX = 1_000;
-/** S3 cannot limit the permission to list uploads to a prefix, not every server lists them, and a copy may not. */
-const SWEEP_REFUSALS: ReadonlySet<string> = new Set([
-  'ERR_MILLRACE_REFUSED',
-  'ERR_MILLRACE_UNSUPPORTED',
-  'ERR_MILLRACE_NOT_OWNER',
-]);
 
 export interface OrphanSearch {
   readonly coordinator: ObjectCoordinator & StatusCoordinator;
@@ -99,7 +93,7 @@ export async function removeOrphans(search: OrphanSearch, options: OrphanOptions
   try {
     return found.report(await objects.removeUnfinished(unfinishedBefore(now, search.time), dryRun));
   } catch (error) {
-    if (!isMillraceError(error) || !SWEEP_REFUSALS.has(error.code)) throw error;
+    if (!isSweepRefused(error)) throw error;
     return { ...found.report(0), unfinishedSkipped: error.message };
   }
 }

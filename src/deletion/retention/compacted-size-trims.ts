@@ -9,13 +9,20 @@ import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts
 import { TRIM_ABOVE } from '../../coordinator/oversized.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
+import { MIB } from '../../limits/limits.ts';
+import type { RecordBatch } from '../../record/record-batch.ts';
 import { BatchMemory } from '../../record/record-index.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
-import { LiveBytes } from './live-bytes.ts';
 import { excessEnd, type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
+import { BATCH_WORK, RUN_WORK, userBytesOf } from './size-trims.ts';
 
 /** How long replaced values may keep a compacted stream above its limit before the store warns. */
 const PATIENCE: number = 30 * 60_000;
+/** Of the heap, for the keys of records that are not compacted yet. */
+const KEY_BYTES_MAX: number = 16 * MIB;
+const KEY_OVERHEAD_BYTES = 56;
+/** With this share of replaced values, a compacted stream is worth a key compaction. */
+const REPLACED_SHARE = 0.2;
 
 type Size = Pick<OversizedStream, 'maxBytes' | 'userBytes' | 'firstOffset'>;
 
@@ -112,9 +119,10 @@ export class CompactedSizeTrims {
       // A merge came in between, so records would count twice.
       if (runs.length > 0 && found.run.firstOffset < found.from) return undefined;
       runs.push(found);
-      await this.#slicer.spend(1);
+      await this.#slicer.spend(RUN_WORK);
     }
-    const [oldest, newest] = [runs[0], runs.at(-1)];
+    const oldest = runs[0];
+    const newest = runs.at(-1);
     if (oldest === undefined || newest === undefined) return undefined;
     for (const { run, from } of runs.reverse()) {
       if (run.records > 0 && live.bytes < maxBytes) await this.#count(run, from, maxBytes, live);
@@ -135,8 +143,50 @@ export class CompactedSizeTrims {
         live.add(batch, index, isClean);
         if (live.bytes >= maxBytes) return;
       }
-      await this.#slicer.spend(40 + batch.length);
+      await this.#slicer.spend(BATCH_WORK + batch.length);
     }
+  }
+}
+
+/** Counts the bytes that key compaction would leave of a stream. The caller adds the records newest first. */
+export class LiveBytes {
+  /** Tombstones go by themselves and must not push live keys out, so they do not count. */
+  bytes = 0;
+  readBytes = 0;
+  /** The offset of the oldest record that is not known to be replaced. */
+  oldestNeeded: number = Infinity;
+  readonly #keys = new Set<string>();
+  #room: number;
+  #replacedBytes = 0;
+
+  constructor(keyBytesMax: number = KEY_BYTES_MAX) {
+    this.#room = keyBytesMax;
+  }
+
+  get needsCompaction(): boolean {
+    return this.#room < 0 || this.#replacedBytes > REPLACED_SHARE * this.readBytes;
+  }
+
+  /** A record that `isCompacted` has no older one of its key. */
+  add(batch: RecordBatch, index: number, isCompacted: boolean): void {
+    const key = batch.key(index);
+    const bytes = userBytesOf(batch, index);
+    const name = key === null ? undefined : Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1');
+    this.readBytes += bytes;
+    if (name !== undefined && this.#keys.has(name)) {
+      this.#replacedBytes += bytes;
+      return;
+    }
+    this.oldestNeeded = batch.offset(index);
+    if (name !== undefined && !isCompacted && this.#room >= 0) this.#note(name);
+    // With too many keys to tell what is replaced, only what the last key compaction has left counts.
+    if (this.#room < 0 && !isCompacted) this.bytes = 0;
+    else if (name === undefined || batch.value(index) !== null) this.bytes += bytes;
+  }
+
+  #note(name: string): void {
+    this.#keys.add(name);
+    this.#room -= name.length + KEY_OVERHEAD_BYTES;
   }
 }
 

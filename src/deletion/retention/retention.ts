@@ -7,7 +7,6 @@
  */
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
-import type { Background, Task } from '../../base/background.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
 import { Turns } from '../../base/turns.ts';
@@ -22,33 +21,26 @@ import type { ClockTrust } from './clock-trust.ts';
 import { expiredPrefixes, type RecordSource, type RetainedFrom, type StoredPrefix, type Trim } from './retained.ts';
 import { SizeTrims } from './size-trims.ts';
 import { CompactedSizeTrims } from './compacted-size-trims.ts';
+import type { Trimming } from './trimming.ts';
 import { trimWholeRuns } from './whole-runs.ts';
 
 /** Streams that are looked at side by side, and whose trims share a sync. */
 const STREAMS_AT_ONCE = 32;
 /** Streams whose deletions share a sync or a transaction. */
 const DELETED_AT_ONCE = 512;
-
-/** Keeps the trims of retention apart from the store's own trims and truncations. */
-export interface RetentionTurns {
-  /** Runs `work` while nothing else in this process moves a log start. */
-  alone<T>(work: () => Promise<T>): Promise<T>;
-  /** Within `alone`. False if the stream is being truncated, has changed since it was judged, or is gone. */
-  trimUnlessChanged(trim: Trim): Promise<boolean>;
-  /** Within `alone`: reports the trims that a flush has completed. */
-  finishTrims(): Promise<void>;
-}
+/** The work for each stream that is selected or filtered by its id, deleted, or checked for a trim. */
+const STREAM_WORK = { select: 0.25, filter: 0.5, delete: 10, check: 40 };
 
 export interface RetentionParts extends RecordSource {
-  readonly trimming: RetentionTurns;
-  readonly background: Background;
+  readonly trimming: Trimming;
+  readonly clock: Clock;
+  readonly failed: (error: unknown) => void;
   readonly clockTrust: ClockTrust;
   /** Deletes those that nothing was appended to meanwhile. */
   readonly deleteEmptied: (streams: readonly StreamDescription[]) => Promise<void>;
 }
 
 export class Retention {
-  readonly task: Task;
   readonly #parts: RetentionParts;
   readonly #sizeTrims: SizeTrims;
   readonly #compactedSizeTrims: CompactedSizeTrims;
@@ -68,11 +60,10 @@ export class Retention {
   /** `overfull` is as in `CompactedSizeTrims`. */
   constructor(parts: RetentionParts, overfull: Set<number> = new Set()) {
     this.#parts = parts;
-    this.#clock = parts.background.clock;
+    this.#clock = parts.clock;
     this.#configChanges = watchConfigs(parts.coordinator);
     this.#sizeTrims = new SizeTrims(parts);
     this.#compactedSizeTrims = new CompactedSizeTrims(parts, this.#clock, overfull);
-    this.task = parts.background.task('expiry');
   }
 
   /** Removes the whole runs that the streams no longer keep. */
@@ -119,7 +110,7 @@ export class Retention {
       for (let from = 0; from < page.length; from += DELETED_AT_ONCE) {
         if (signal?.aborted === true || !clockTrust.check()) return;
         await deleteEmptied(page.slice(from, from + DELETED_AT_ONCE));
-        await slicer.spend(10 * DELETED_AT_ONCE);
+        await slicer.spend(STREAM_WORK.delete * DELETED_AT_ONCE);
       }
     }
   }
@@ -130,7 +121,7 @@ export class Retention {
     this.#compactedSizeTrims.keepOnly(streamIds);
     const changed = this.#reconfigured;
     await inSlices(
-      visit(due, 0.5, ([streamId, size]) => {
+      visit(due, STREAM_WORK.filter, ([streamId, size]) => {
         if (changed !== 'all' && !changed.has(streamId) && this.#compactedSizeTrims.rests(streamId, size))
           streamIds.delete(streamId);
       }),
@@ -156,7 +147,7 @@ export class Retention {
     for await (const page of pagesOfStreams(this.#parts.coordinator, streamIds)) {
       for (let from = 0; from < page.length; from += STREAMS_AT_ONCE) {
         await work(page.slice(from, from + STREAMS_AT_ONCE));
-        await slicer.spend(40 * STREAMS_AT_ONCE);
+        await slicer.spend(STREAM_WORK.check * STREAMS_AT_ONCE);
       }
     }
   }
@@ -166,7 +157,8 @@ export class Retention {
     const expiring = await this.#expiring();
     await this.#endRests(expiring, monotonic);
     const due: number[] = [];
-    await inSlices(visit(expiring, 0.25, (streamId) => (all || !this.#restsUntil.has(streamId)) && due.push(streamId)));
+    const addIfDue = (streamId: number): unknown => (all || !this.#restsUntil.has(streamId)) && due.push(streamId);
+    await inSlices(visit(expiring, STREAM_WORK.select, addIfDue));
     const now = await this.#now(due);
     if (now === -Infinity && due.length > 0) return 'skipped';
     await this.#inGroups(due, async (streams) => {
@@ -192,9 +184,9 @@ export class Retention {
     this.#reconfigured = changed;
     const kept = new Set<number>();
     if (changed !== 'all')
-      await inSlices(visit(expiring, 0.5, (streamId) => changed.has(streamId) || kept.add(streamId)));
+      await inSlices(visit(expiring, STREAM_WORK.filter, (streamId) => changed.has(streamId) || kept.add(streamId)));
     await inSlices(
-      visit(this.#restsUntil, 0.5, ([streamId, until]) => {
+      visit(this.#restsUntil, STREAM_WORK.filter, ([streamId, until]) => {
         if (until <= monotonic || !kept.has(streamId)) this.#restsUntil.delete(streamId);
       }),
     );
@@ -245,7 +237,7 @@ export class Retention {
     if (this.#causes.has(cause)) return;
     this.#causes.add(cause);
     const isMissing = isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') && typeof key === 'string';
-    if (!isMissing || (await this.#parts.coordinator.classifyKeys([key]))[0] === 'committed') this.task.failed(error);
+    if (!isMissing || (await this.#parts.coordinator.classifyKeys([key]))[0] === 'committed') this.#parts.failed(error);
   }
 }
 

@@ -11,6 +11,10 @@ import { BatchMemory } from '../../record/record-index.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { type RecordSource, type RetainedFrom, runsOf } from './retained.ts';
 
+const STREAM_WORK = 0.5;
+export const RUN_WORK = 1;
+export const BATCH_WORK = 40;
+
 /** What reading a run has shown. It holds while the stream starts at `offset` of that object. */
 interface Trim extends RetainedFrom {
   /** What the coordinator counts beyond the records behind the first readable one. */
@@ -29,7 +33,8 @@ export class SizeTrims {
 
   /** The streams to call `find` for. */
   async due(): Promise<OversizedStream[]> {
-    const [due, trims] = [new Array<OversizedStream>(), new Map<number, Trim>()];
+    const due: OversizedStream[] = [];
+    const trims = new Map<number, Trim>();
     const judge = (stream: OversizedStream): void => {
       const trim = this.#trims.get(stream.streamId);
       const holds = trim?.objectKey === stream.objectKey && trim.offset === stream.firstOffset;
@@ -37,7 +42,7 @@ export class SizeTrims {
         trims.set(stream.streamId, trim);
       else due.push(stream);
     };
-    await inSlices(visit(await this.#source.coordinator.oversizedStreams(), 0.5, judge));
+    await inSlices(visit(await this.#source.coordinator.oversizedStreams(), STREAM_WORK, judge));
     this.#trims = trims;
     return due;
   }
@@ -47,10 +52,11 @@ export class SizeTrims {
     const { streamId, maxBytes, objectKey, firstOffset } = stream;
     if (maxBytes !== retention.maxBytes) return undefined;
     let oldest: { run: FoundRun; from: number; epoch: number } | undefined;
-    let [countedBytes, laterBytes] = [0, 0];
+    let countedBytes = 0;
+    let laterBytes = 0;
     for await (const found of runsOf(this.#source.coordinator, streamId)) {
       const { run, from } = found;
-      await this.#slicer.spend(1);
+      await this.#slicer.spend(RUN_WORK);
       countedBytes += run.userBytes;
       if (oldest === undefined) oldest = run.records > 0 ? found : undefined;
       // A merge came in between, so records would count twice.
@@ -74,7 +80,7 @@ export class SizeTrims {
         if (withRecord >= bytes) return { offset: batch.offset(index), behindBytes };
         behindBytes = withRecord;
       }
-      await this.#slicer.spend(40 + batch.length / 4);
+      await this.#slicer.spend(BATCH_WORK + batch.length / 4);
     }
     return { behindBytes };
   }

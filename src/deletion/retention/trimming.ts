@@ -3,6 +3,7 @@
  * pass the offset where a truncation in the ring lets its stream go on: the flush could not commit that any more.
  */
 import { Slicer } from '../../base/slices.ts';
+import { Turns } from '../../base/turns.ts';
 import {
   ONE_RUN,
   type RetentionCoordinator,
@@ -12,8 +13,11 @@ import {
 import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Trim } from './retained.ts';
-import type { RetentionTurns } from './retention.ts';
-import { TRIM_WORK, TrimTurns } from './trim-turns.ts';
+
+/** The commit of so many trims fits in the room that the manifest has on a disk that is almost full. */
+const GROUP_MAX = 256;
+/** What one stream's trim counts towards a slice. */
+const TRIM_WORK = 16;
 
 export interface TrimmingHost {
   readonly coordinator: RunCoordinator & RetentionCoordinator;
@@ -23,7 +27,7 @@ export interface TrimmingHost {
   readonly trimmed: (streamId: number, firstOffset: number, moved: boolean) => Promise<void>;
 }
 
-export class Trimming implements RetentionTurns {
+export class Trimming {
   readonly #host: TrimmingHost;
   readonly #turns = new TrimTurns();
   /** Streams with a truncation under way, which may not be in the ring yet. */
@@ -108,5 +112,68 @@ export class Trimming implements RetentionTurns {
       this.#unflushed.delete(streamId);
       if (found !== undefined) await trimmed(streamId, found.firstOffset, false);
     }
+  }
+}
+
+interface Group {
+  readonly started: Promise<void>;
+  readonly members: Promise<unknown>[];
+}
+
+/** Decides when a log start may move. Calls on one stream keep their order, and different streams go in groups. */
+class TrimTurns {
+  readonly #turns = new Turns();
+  /** The end of the last call of each stream that has one under way. */
+  readonly #lines = new Map<number, Promise<void>>();
+  readonly #calls = new Turns();
+  /** The group that has not started yet. */
+  #open: Group | undefined;
+
+  /** Whether no turn runs or waits. */
+  get isIdle(): boolean {
+    return this.#turns.isIdle;
+  }
+
+  /** Runs `work` after the earlier calls of the stream: at once if there are none. */
+  inLine(streamId: number, work: () => Promise<void>): Promise<void> {
+    const call = this.#lines.get(streamId)?.then(work) ?? work();
+    const leave = (): void => {
+      if (this.#lines.get(streamId) === ended) this.#lines.delete(streamId);
+    };
+    const ended = call.then(leave, leave);
+    this.#lines.set(streamId, ended);
+    void this.#calls.take(() => ended);
+    return call;
+  }
+
+  /** Runs `work` in one turn with others that wait, so that they share commits. It must not wait for a flush. */
+  together<T>(work: () => Promise<T>): Promise<T> {
+    const group = (this.#open ??= this.#newGroup());
+    const member = group.started.then(work);
+    if (group.members.push(member) === GROUP_MAX) this.#open = undefined;
+    return member;
+  }
+
+  /** Runs `work` between two groups. */
+  alone<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.take(work);
+  }
+
+  /** As `alone`, once the calls made so far have ended. Later calls do not wait for those. */
+  afterCalls<T>(work: () => Promise<T>): Promise<T> {
+    return this.#calls.isIdle ? this.alone(work) : this.#calls.settled().then(() => this.alone(work));
+  }
+
+  #newGroup(): Group {
+    const members: Promise<unknown>[] = [];
+    const started = this.#turns.take(async () => {
+      if (this.#open?.members === members) this.#open = undefined;
+    });
+    void this.#turns.take(async () => {
+      await Promise.allSettled(members);
+      // A group that wrote nothing has not let the event loop run.
+      await new Slicer().spend(members.length * TRIM_WORK);
+    });
+    return { started, members };
   }
 }

@@ -10,7 +10,7 @@ import type { RequestTally } from '../../object/request-tally.ts';
 import type { WalCompressionStats } from '../../wal/compression-state.ts';
 import type { RecoveryReport } from '../../wal/recovery.ts';
 import type { OwnershipStats } from '../../deletion/garbage/collector.ts';
-import type { JanitorCounters } from '../../deletion/janitor.ts';
+import type { HousekeepingCounters } from '../../deletion/deletion.ts';
 import type { OrphanReport } from '../../deletion/garbage/orphans.ts';
 import type { ProducerStats } from '../producers/producers.ts';
 import type { TrackingStats } from '../../tracking/trackers.ts';
@@ -89,7 +89,7 @@ export interface StoreStats {
   /** Calls of the coordinator by operation: how long they took, and errors by code. */
   readonly coordinator: CoordinatorTimings;
   /** Deletion of what nobody needs any more, and retention; `undefined` in a read-only store. */
-  readonly housekeeping: Readonly<JanitorCounters> | undefined;
+  readonly housekeeping: Readonly<HousekeepingCounters> | undefined;
   /** The failures and the last success of each background task, by its name. */
   readonly background?: Readonly<Record<string, Readonly<TaskStats>>>;
   /** Absent without the option `replica`. */

@@ -5,7 +5,7 @@ import { ManualClock, SteadyTime } from '../../../src/base/clock.ts';
 import { NodeFileSystem } from '../../../src/base/node-file-system.ts';
 import { openEmbeddedCoordinator } from '../../../src/coordinator/embedded-coordinator.ts';
 import { DirectoryObjectStore } from '../../../src/object/directory-object-store.ts';
-import { janitorOf } from '../janitor-of.ts';
+import { deletionOf } from '../../support/deletion.ts';
 import { removeOrphans } from '../../../src/deletion/garbage/orphans.ts';
 import { isOwnershipKey } from '../../../src/store/ownership/claim-format.ts';
 import { isSegmentOf } from '../../../src/store/ownership/foreign-segments.ts';
@@ -23,21 +23,21 @@ test('a jump of the clock ahead takes no object from its writer, and what nobody
   const place = { fileSystem, directory: directory.path };
   const coordinator = await openEmbeddedCoordinator({ ...place, storeId: STORE_ID, clock });
   const objects = new DirectoryObjectStore({ root: `${directory.path}/objects`, fileSystem });
-  const janitor = janitorOf(coordinator, objects, clock);
+  const deletion = deletionOf(coordinator, objects, clock);
   const search = { isOwnershipKey, isSegmentOf, coordinator, objects, storeId: STORE_ID, time };
 
   const writer = await objects.create('segments/0000000000000001-000000000000.seg');
   await writer.write(new Uint8Array(4_096));
   await objects.create('segments/0000000000000002-000000000000.seg');
   clock.jump(clock.now() + 30 * HOUR);
-  await janitor.round();
+  await deletion.keepHouse();
   assert.equal((await removeOrphans(search, { dryRun: true })).unfinished, 0);
   await writer.write(new Uint8Array(4_096));
   assert.equal(await writer.commit(), 8_192);
 
   clock.advance(3 * HOUR);
   assert.equal((await removeOrphans(search, { dryRun: true })).unfinished, 1);
-  await janitor.round();
+  await deletion.keepHouse();
   assert.equal((await removeOrphans(search, { dryRun: true })).unfinished, 0);
   await coordinator.close();
 });

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { markExpiry, markStart } from '../../../src/coordinator/expiry-markers.ts';
 import type { Store, Stream } from '../../../src/index.ts';
 import { SegmentAccess } from '../../../src/read/segment-access.ts';
-import { LiveBytes } from '../../../src/deletion/retention/live-bytes.ts';
+import { LiveBytes } from '../../../src/deletion/retention/compacted-size-trims.ts';
 import { warningsOf } from '../../support/coded-warnings.ts';
 import { noise, SimulatedHost } from '../../support/simulated-host.ts';
 import { collect, numbered } from '../../support/test-store.ts';

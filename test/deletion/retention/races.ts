@@ -50,11 +50,11 @@ export async function race(
     if (streamId === raced) await change(streamId).then(() => (changes += 1));
     return coordinator.trim(streamId, ...rest);
   };
-  const { retention, trimmed } = retentionOf(coordinator, undefined, {
+  const { retention, trimmed, failures } = retentionOf(coordinator, undefined, {
     coordinator: { trim, findRuns: (...question) => coordinator.findRuns(...question) } as Coordinator,
   });
   await pass(retention);
-  assert.deepEqual([changes, trimmed, retention.task.stats.failures], [1, [[other, 20]], 0]);
+  assert.deepEqual([changes, trimmed, failures.length], [1, [[other, 20]], 0]);
   const { streamId } = (await coordinator.findStream('raced'))!;
   const { firstOffset, nextOffset } = await coordinator.findRuns(streamId, 0, ONE_RUN);
   assert.deepEqual([firstOffset, nextOffset, await coordinator.verify()], [0, 20, []]);

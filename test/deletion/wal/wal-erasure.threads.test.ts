@@ -21,7 +21,7 @@ const NOTHING: Survival = { page: () => 0, size: (_path, durable) => durable, na
 const WAL = '/store/wal';
 const TURNS = 200;
 
-/** Its files are recent: the janitor would remove a segment in the making that looked old. */
+/** Its files are recent: housekeeping would remove a segment in the making that looked old. */
 function newDisk(direct = true): SimulatedDisk {
   const now = new SimulatedTime().now();
   return new SimulatedDisk({ direct, now: () => now });

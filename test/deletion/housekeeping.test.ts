@@ -1,23 +1,24 @@
-/** Rounds of the janitor: its timer's, those that `compact()` asks for, and the one of a short process. */
+/** Rounds of housekeeping: its timer's, those that `compact()` asks for, and the one of a short process. */
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { suite, test } from 'node:test';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { Background } from '../../src/base/background.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { open } from '../../src/index.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
-import type { Janitor } from '../../src/deletion/janitor.ts';
+import type { Deletion } from '../../src/deletion/deletion.ts';
 import { Collector } from '../../src/deletion/garbage/collector.ts';
 import { SimulatedTime } from '../../src/testing/simulated-time.ts';
 import { HOUR, plain, World } from '../compaction/world.ts';
 import { StoreFolder } from '../support/test-store.ts';
-import { janitorOf } from './janitor-of.ts';
+import { deletionOf } from '../support/deletion.ts';
 
 const OBJECTS = 3;
 
 interface House {
-  readonly janitor: Janitor;
+  readonly schedule: Deletion;
   readonly collector: Collector;
   readonly world: World;
   /** Deletions that have reached the object store, and wait there. */
@@ -25,7 +26,7 @@ interface House {
 }
 
 /** Objects whose grace is over, in an object store that deletes when it is told to. */
-async function house(time?: SimulatedTime): Promise<House> {
+async function house(time = new SimulatedTime()): Promise<House> {
   const world = await World.open();
   const streamId = await world.stream('s');
   for (let index = 0; index < OBJECTS; index += 1) await world.append({ streamId, records: plain(2) });
@@ -41,8 +42,8 @@ async function house(time?: SimulatedTime): Promise<House> {
   } as unknown as ObjectStore;
   const { coordinator, clock } = world;
   const collector = new Collector(coordinator, objects);
-  const janitor = janitorOf(coordinator, objects, clock, time, collector);
-  return { janitor, collector, world, deletions };
+  const schedule = deletionOf(coordinator, objects, clock, { background: new Background(clock, time), collector });
+  return { schedule, collector, world, deletions };
 }
 
 /** Lets deletions go, one after the other, until `work` has ended. */
@@ -56,18 +57,18 @@ async function deleteUntil(work: Promise<unknown>, { deletions }: House): Promis
   await work;
 }
 
-suite('rounds of the janitor at once', () => {
+suite('rounds of housekeeping at once', () => {
   test('delete each object once', async () => {
     const made = await house();
-    const { janitor } = made;
-    await deleteUntil(Promise.all([janitor.round(), janitor.round()]), made);
-    assert.deepEqual([janitor.counters.deleted, janitor.counters.unconfirmed], [OBJECTS, 0]);
+    const { schedule } = made;
+    await deleteUntil(Promise.all([schedule.keepHouse(), schedule.keepHouse()]), made);
+    assert.deepEqual([schedule.counters.deleted, schedule.counters.unconfirmed], [OBJECTS, 0]);
   });
 
   test('have all ended their deletions when whoever holds them goes on', async () => {
     const made = await house();
-    const { janitor, deletions } = made;
-    const rounds = Promise.all([janitor.round(), janitor.round()]);
+    const { schedule, deletions } = made;
+    const rounds = Promise.all([schedule.keepHouse(), schedule.keepHouse()]);
     while (deletions.length === 0) await nextTurn();
     for (let turn = 0; turn < 50; turn += 1) await nextTurn();
     // The one that came last ends first.
@@ -104,37 +105,37 @@ suite('a process that ends before the first round', () => {
 
   test('makes a last round also after others', async () => {
     const made = await house();
-    const { janitor, world } = made;
-    janitor.start();
-    await deleteUntil(janitor.round(), made);
+    const { schedule, world } = made;
+    schedule.start(false);
+    await deleteUntil(schedule.keepHouse(), made);
     const { clock, coordinator } = world;
     const streamId = await world.stream('another');
     await world.append({ streamId, records: plain(2) });
     await coordinator.deleteStream(streamId);
     clock.advance(HOUR);
-    await deleteUntil(janitor.stop(), made);
-    assert.equal(janitor.counters.deleted, OBJECTS + 1);
+    await deleteUntil(schedule.stopHousekeeping(true), made);
+    assert.equal(schedule.counters.deleted, OBJECTS + 1);
   });
 
   test('makes no round where the disk has failed', async () => {
-    const { janitor } = await house();
-    janitor.start();
-    await janitor.stop(false);
-    assert.equal(janitor.counters.deleted, 0);
+    const { schedule } = await house();
+    schedule.start(false);
+    await schedule.stopHousekeeping(false);
+    assert.equal(schedule.counters.deleted, 0);
   });
 
   test('waits two seconds at most for an object store that does not answer', async () => {
     const time = new SimulatedTime();
-    const { janitor, deletions } = await house(time);
-    janitor.start();
+    const { schedule, deletions } = await house(time);
+    schedule.start(false);
     let stopped = false;
-    const stopping = janitor.stop().then(() => (stopped = true));
+    const stopping = schedule.stopHousekeeping(true).then(() => (stopped = true));
     while (deletions.length === 0) await nextTurn();
     for (let turn = 0; turn < 50; turn += 1) await nextTurn();
     assert.ok(!stopped);
     time.advance(2_000);
     await stopping;
-    assert.equal(janitor.counters.deleted, 0);
+    assert.equal(schedule.counters.deleted, 0);
   });
 
   test('closes in spite of a coordinator that does not answer', async (t) => {
@@ -161,23 +162,23 @@ suite('a process that ends before the first round', () => {
 
 test('an object store that refuses deletions does not stop retention', async (t) => {
   const made = await house();
-  const { janitor, world } = made;
+  const { schedule, world } = made;
   const streamId = await world.stream('aging', { retention: { maxBytes: 1 } });
   for (let index = 0; index < 2; index += 1) await world.append({ streamId, records: plain(2) });
   t.mock.method(world.memory, 'delete', () => Promise.reject(new Error('refused')));
-  await deleteUntil(assert.rejects(janitor.round(), /refused/), made);
+  await deleteUntil(assert.rejects(schedule.keepHouse(), /refused/), made);
   assert.equal((await world.coordinator.streamTotals(streamId)).firstOffset, 2);
 });
 
 test("sweeps go on after the coordinator's time was set back", async (t) => {
   const { coordinator, clock, memory } = await World.open();
   const sweep = t.mock.method(memory, 'removeUnfinished');
-  const janitor = janitorOf(coordinator, memory, clock);
+  const schedule = deletionOf(coordinator, memory, clock);
   const ahead = t.mock.method(coordinator, 'coordinatorTime', () => Promise.resolve(clock.now() + 9_000 * HOUR));
-  await janitor.round();
+  await schedule.keepHouse();
   ahead.mock.restore();
-  await janitor.round();
-  await janitor.round();
+  await schedule.keepHouse();
+  await schedule.keepHouse();
   assert.equal(sweep.mock.callCount(), 2);
 });
 
@@ -188,9 +189,9 @@ test('a round of the timer deletes all that is due, in steps', async () => {
   await coordinator.expire();
   clock.advance(HOUR);
   const time = new SimulatedTime();
-  const janitor = janitorOf(coordinator, memory, clock, time);
-  janitor.start();
+  const schedule = deletionOf(coordinator, memory, clock, { background: new Background(clock, time) });
+  schedule.start(false);
   time.advance(10_000);
-  while (janitor.counters.lastSuccessAt === undefined) await nextTurn();
-  assert.equal(janitor.counters.deleted, 1_500);
+  while (schedule.counters.lastSuccessAt === undefined) await nextTurn();
+  assert.equal(schedule.counters.deleted, 1_500);
 });
