@@ -17,8 +17,8 @@
  * - After a flush commits: trim whole runs, unless the store is shared. The coordinator also prompts the collector
  *   when a change makes garbage.
  * - On the timer: each task runs every 10 s. A short deletion deadline makes housekeeping run more often.
- * - In `compact()`: flush and erase the WAL (`Store` does that first), housekeeping, expiry, free space, move the feeds'
- *   journals, compact, housekeeping again, and resize the reserve.
+ * - In `compact()`: flush and erase the WAL (`Store` does that first), housekeeping, expiry, free space, move feeds'
+ *   index entries from the coordinator's *journals* to segments, compact, housekeeping again, and resize the reserve.
  * - At close: free space, trim whole runs, expiry, compact, resize the reserve, and last housekeeping.
  *
  * Invariants: the coordinator refuses a trim of retention if the stream's epoch or config has changed since the trim

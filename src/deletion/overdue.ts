@@ -1,4 +1,4 @@
-/** What is still stored although its deletion deadline has passed. */
+/** Measures the data that is still stored although its deletion deadline has passed. */
 import { Slicer } from '../base/slices.ts';
 import { deadlineOf } from '../compaction/view/deadlines.ts';
 import type { CompactionSettings } from '../compaction/common/settings.ts';
@@ -8,7 +8,10 @@ import { expiredPrefixes, type RecordSource } from './retention/retained.ts';
 
 const STREAM_WORK = 16;
 
-/** The size of the segments that may hold such records. Of expired records not yet trimmed, the oldest segment. */
+/**
+ * Returns the total size of the segments that may hold overdue records. If a stream has overdue records that have
+ * expired but are not trimmed yet, only the oldest segment with such records counts.
+ */
 export async function overdueBytes(source: RecordSource, settings: CompactionSettings): Promise<number> {
   const { coordinator, segments } = source;
   const views = new ViewLoader(coordinator, settings, (key, keep) => segments.footer(key, keep), true);
@@ -34,7 +37,7 @@ async function expiredObjects(source: RecordSource, now: number): Promise<Set<st
       try {
         for await (const { objectKey } of expiredPrefixes(source, streamId, now - life, now)) expired.add(objectKey);
       } catch {
-        // A segment that cannot be read is reported as a problem.
+        // The caller's verification reports an unreadable segment, so this count skips the stream.
       }
     }
   }

@@ -1,6 +1,7 @@
 /**
- * The flush job: turns a slot generation of the ring into one segment in which each stream's records lie together. Runs
- * in a pool worker, or where a store is opened or closed, and reads the ring's memory in place.
+ * The flush job turns slot generations into one segment, in which each stream's records lie together. It reads the
+ * ring's shared memory in place. It usually runs on a worker thread, but may run on the application's thread, as when a
+ * store opens or closes.
  */
 import { assert } from '../base/assert.ts';
 import { viewOf } from '../base/bytes.ts';
@@ -18,68 +19,74 @@ import { RunWriter } from './run-writer.ts';
 import { groupFrames } from './slot-frames.ts';
 import { splitFrames, type SettledFrames, settleFrames, type StreamTruncation } from './stream-frames.ts';
 
-/** What is known of a stream's consumers and publishers as a slot generation ends, and where the stream is by then. */
+/** A stream's whole tracking at the end of a slot generation, with the stream's next offset and epoch at that point. */
 export interface TrackingSnapshot {
-  /** In the form of `src/record/tracking-format.ts`. */
+  /** The entries, encoded as `src/record/tracking-format.ts` describes. */
   readonly entries: Uint8Array;
   readonly nextOffset: number;
   readonly epoch: number;
 }
 
-/** Plain data that survives `postMessage`. */
+/** The description of a job. It is plain data, so that `postMessage` can send it to a worker. */
 export interface FlushJob {
   readonly type: 'flush';
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
-  /** Slot generations that follow each other, oldest first. */
+  /** Consecutive slot generations, oldest first. */
   readonly slots: readonly SealedSlot[];
   readonly storeId: Uint8Array;
   readonly objects: ObjectStoreDescriptor;
   readonly objectKey: string;
   readonly createdAt: number;
-  /** Streams that are flushed without LZ4. */
+  /** By stream id, the compression of the streams that do not use the default, which is LZ4. */
   readonly compression: ReadonlyMap<number, ChunkForm>;
-  /** As of the end of the slot generation, by stream; also of streams that have no frame in it. */
+  /** The tracking snapshots to write, by stream id. A stream may have one without having any frame in the slots. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
-  /** Of its streams that still exist, by id: what is dead need not be written. Default: everything is. */
+  /**
+   * The log start of each stream that still exists, by id. If this is given, the job skips the other streams, and
+   * writes no records for a stream whose records in the slots are all trimmed.
+   */
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
   /** Deleted streams whose records must not be written. Default none. */
   readonly omitted?: ReadonlySet<number>;
-  /** The coordinator assigns offsets: those in the frames are counted by this process. */
+  /** Whether the coordinator assigns the offsets at the commit. The frames then have local offsets. */
   readonly relative: boolean;
-  /** Where offsets are relative: by stream, the ascending local offsets at which a new run starts. Default none. */
+  /** Only with `relative`: by stream id, the ascending local offsets at which a new run must start. Default none. */
   readonly splits?: ReadonlyMap<number, readonly number[]> | undefined;
-  /** Where offsets are relative: only these runs are written, in place of those that `splits` would make. */
+  /** Only with `relative`, after a refused commit: the runs to write again. All other records are left out. */
   readonly kept?: KeptRuns | undefined;
-  /** Ingest is light: it writes in small pieces, between which the log has its turn. */
+  /**
+   * Whether the job writes the segment in small pieces, so that writes of the WAL get the disk in between. The
+   * scheduler asks for that while appends are few.
+   */
   readonly gentle: boolean;
-  /** A segment up to this size is also returned, as `copy`. Default none is. */
+  /** If the segment is no larger than this, the job also returns its bytes as `copy`. By default it never does. */
   readonly maxCopyBytes?: number;
 }
 
-/** A run, and whether it begins with a tracking snapshot. */
 export interface FlushedRun extends SegmentRun {
+  /** Whether the run begins with a tracking snapshot. */
   readonly trackingSnapshot: boolean;
-  /** First offset in the frames: differs from `firstOffset` in a relative run. */
+  /** The offset of the run's first record in the ring's frames. In a relative run, it differs from `firstOffset`. */
   readonly localOffset: number;
 }
 
-/** The segment; without runs there is none, for the slot generation held nothing to keep. */
+/** The result of a job. If `runs` is empty, the slots held nothing worth keeping, and no object was written. */
 export interface FlushedSegment {
   readonly objectKey: string;
   readonly bytes: number;
   /** 16 lower-case hexadecimal digits. */
   readonly checksum: string;
   readonly runs: readonly FlushedRun[];
-  /** How many of the runs' records are pages of feeds. Default none. */
+  /** How many of the records are pages of a feed's index, and not records of the user. Default 0. */
   readonly pages?: number;
-  /** All its bytes, for the read cache. */
+  /** All the bytes of the segment, for the read cache. */
   readonly copy?: Uint8Array | undefined;
-  /** Streams that go on below what older segments hold. */
+  /** The truncations that may remove records from older segments. The commit applies them. */
   readonly truncations: readonly (StreamTruncation & { readonly streamId: number })[];
 }
 
-/** Writes the segment, with a `pause` between a run's chunks. Nothing is left in the object store if it rejects. */
+/** Writes the segment, and calls `pause` between the chunks of a run. If it rejects, it leaves no object behind. */
 export async function runFlushJob(job: FlushJob, objects: ObjectStore, pause?: () => void): Promise<FlushedSegment> {
   const { bytes, groups } = framesOf(job);
   const view = viewOf(bytes);
@@ -139,7 +146,7 @@ function framesOf({ ring, geometry, slots, snapshots, kept }: FlushJob): Frames 
   return kept === undefined ? frames : keptFrames(frames, kept);
 }
 
-/** Spelled out: a spread here costs 7 us a run, and a slot generation may have thousands. */
+/** The fields are listed because an object spread costs 7 µs for each run, and a flush may have thousands of runs. */
 function flushedRun(run: SegmentRun, trackingSnapshot: boolean, localOffset: number): FlushedRun {
   return {
     streamId: run.streamId,

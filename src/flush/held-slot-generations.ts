@@ -1,7 +1,12 @@
 /**
- * Keeps a slot generation of many streams back until the next one has ended, so that both become one segment: what a
- * flush and its commit take is a matter of runs, and two slot generations with the same streams have half as many
- * together. The log holds their records meanwhile.
+ * Holds back a slot generation with many streams until the next one is sealed, so that the pair becomes one segment.
+ * Every run costs a chunk, an entry in the footer and a row in the manifest, and two slot generations with the same
+ * streams make half as many runs together. The WAL keeps the held records durable in the meantime.
+ *
+ * Only the store's own lane forms pairs, and only if its ring has at least four slots, so that two remain for appends.
+ * Under a memory budget, only a store without the option `objects` does, because an outage would find two slots already
+ * taken. A slot with a tracking snapshot is always the last in its segment, because the snapshot describes the state at
+ * the end of that slot.
  */
 import { HELD_SLOTS_MIN, HELD_STREAMS_MAX } from '../limits/limits.ts';
 import type { SealedSlot } from '../ring/producer.ts';
@@ -12,7 +17,7 @@ export class HeldSlotGenerations {
   readonly #held: SealedSlot[] = [];
   #streams = 0;
 
-  /** `slots` of the ring. Slot generations with records of fewer streams than `streamsMin` do not wait. */
+  /** `slots` is the number of slots in the ring. A slot generation with fewer than `streamsMin` streams is not held. */
   constructor(slots: number, streamsMin: number) {
     this.#hasRoom = slots >= HELD_SLOTS_MIN;
     this.#streamsMin = streamsMin;
@@ -22,13 +27,14 @@ export class HeldSlotGenerations {
     return this.#held.length === 0;
   }
 
-  /** Streams with records in the slot generation that waits. */
+  /** The number of streams with records in the held slot generation, or 0 if none is held. */
   get streams(): number {
     return this.isEmpty ? 0 : this.#streams;
   }
 
   /**
-   * Adds the slot generation that follows, with records of so many streams. Returns whether it waits for the next one.
+   * Adds the next sealed slot generation, which has records of `streams` streams. Returns true if it should wait for
+   * the following one. Otherwise the caller flushes what `take` returns.
    */
   add(slot: SealedSlot, streams: number): boolean {
     this.#held.push(slot);
@@ -37,7 +43,7 @@ export class HeldSlotGenerations {
     return this.#hasRoom && isMany && this.#held.length === 1;
   }
 
-  /** All that are held, oldest first; none is any more. */
+  /** Removes and returns all held slot generations, oldest first. */
   take(): readonly SealedSlot[] {
     return this.#held.splice(0);
   }

@@ -1,6 +1,6 @@
 /**
- * Decides which slot generations become inline objects, and encodes those on this thread: a worker would only add
- * delay.
+ * Decides which slot generations become inline objects, and encodes them on the application's thread. They are so small
+ * that handing them to a worker would only add delay.
  */
 import type { Clock } from '../base/clock.ts';
 import type { SharedCoordinator } from '../coordinator/coordinator.ts';
@@ -15,20 +15,23 @@ import type { SealedSlot } from '../ring/producer.ts';
 import { type FlushedSegment, type FlushJob, runFlushJob } from './flush-job.ts';
 import { ReservedKeys } from './reserved-keys.ts';
 
-/** Of the frames of a slot generation, before compression. */
+/** A flush is inline only if its frames take at most this many bytes before compression. */
 const SLOT_GENERATION_BYTES_MAX: number = 128 * KIB;
-/** Of all inline objects of a store. Each counts at least a page, so this bounds their number too. */
+/**
+ * No flush is inline while the store's inline objects take this much in all. Each object counts as at least one page of
+ * the database, so this limits their number too.
+ */
 const BACKLOG_BYTES_MAX: number = 256 * MIB;
-/** Milliseconds between two looks at the totals, while slot generations are flushed. */
+/** Flushes ask the coordinator for the total size of the inline objects at most once in this many milliseconds. */
 const LOOK_INTERVAL = 1_000;
 const KEYS_AT_ONCE = 128;
 
 export interface InlineParts {
   readonly coordinator: SharedCoordinator;
   readonly clock: Clock;
-  /** Takes an object for the read cache. */
+  /** Puts a new inline object into the read cache. */
   readonly keep: (key: string, content: Uint8Array) => void;
-  /** Hears what waits to be moved to the object store. */
+  /** Receives the totals of the inline objects, which are waiting for compaction to move them to the object store. */
   readonly waiting: (totals: InlineTotals) => void;
   readonly failed: (error: unknown) => void;
 }
@@ -38,7 +41,7 @@ export class InlineFlushes {
   readonly #parts: InlineParts;
   #hasRoom = true;
   #hasWarned = false;
-  /** By the monotonic clock; `Infinity` during a look. */
+  /** The monotonic time at which the totals were last fetched. It is `Infinity` while a request is under way. */
   #lookedAt = -Infinity;
   #answeredKey: string | undefined;
 
@@ -54,7 +57,7 @@ export class InlineFlushes {
     return flushes;
   }
 
-  /** False while the database holds all that it should. */
+  /** False while the inline objects in the database have reached their limit. */
   get hasRoom(): boolean {
     return this.#hasRoom;
   }
@@ -85,7 +88,11 @@ export class InlineFlushes {
     return { inline: { content, answeredKey: this.#answeredKey } };
   }
 
-  /** Only after a success: the row of a commit that failed may be all that shows that a failover has undone it. */
+  /**
+   * Notes that the commit of `key` succeeded. The next inline commit tells the coordinator, which may then forget its
+   * record of this one. It must not be called after a failure, because that record may be the only evidence of whether
+   * a failover of the database has undone the commit.
+   */
   answered(key: string): void {
     if (isInlineKey(key)) this.#answeredKey = key;
   }

@@ -1,16 +1,22 @@
-/** Where pool jobs run: worker threads in production, in place in a simulation. */
+/** The interface through which flush jobs are run. A store uses worker threads, and a simulation runs them in place. */
 import type { ErrorData } from '../errors/millrace-error.ts';
 import type { RequestTally } from '../object/request-tally.ts';
 import type { FlushedSegment, FlushJob } from './flush-job.ts';
 import type { SerializedSegment } from './segment-message.ts';
 
 export interface JobRunner {
-  /** `brief`: the store is being opened or closed, and a thread that starts now may have no other job. */
+  /**
+   * Runs the job. `brief` says that the store is opening or closing, so starting a thread for this one job may not be
+   * worth its cost.
+   */
   flush(job: FlushJob, brief: boolean): Promise<FlushedSegment | SerializedSegment>;
   close(): Promise<void>;
 }
 
-/** What a pool worker answers: errors cross the thread as data. `requests` were sent since its last answer. */
+/**
+ * A worker's answer to a job. An error is sent between threads as plain data. `requests` counts the worker's requests
+ * to the object store since its previous answer.
+ */
 export type JobAnswer<T> = { readonly requests: RequestTally } & (
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: ErrorData }

@@ -1,4 +1,7 @@
-/** What a flush job is told about streams: only about those in its slot generations, however many the store has. */
+/**
+ * Collects the compression settings and log starts that a flush job needs. A store may have very many streams, so only
+ * those with frames in the job's slot generations are looked up.
+ */
 import { inSlices, type Sliced, Slicer } from '../base/slices.ts';
 import { ONE_RUN, type RunCoordinator } from '../coordinator/coordinator.ts';
 import { unlessGone } from '../coordinator/unless-gone.ts';
@@ -9,9 +12,9 @@ import { visitFrames } from './slot-frames.ts';
 
 type Ring = Pick<FlushJob, 'ring' | 'geometry'>;
 
-/** Copying this many codecs to a worker costs less than walking the frames. */
+/** Up to this many settings are all sent to the worker, which costs less than walking the frames to select some. */
 const CODECS_SENT_WHOLE = 256;
-/** A query waits for the manifest write under way, so many go together. */
+/** Each query waits for any write of the manifest that is under way, so this many are sent concurrently. */
 const QUERIES_AT_ONCE = 1_024;
 const QUERY_WORK = 4;
 
@@ -38,7 +41,7 @@ export function* codecsIn(
   return needed;
 }
 
-/** Of the streams in the slot generations, and of `others`. Deleted streams are left out. */
+/** Returns the log starts of the streams in `slots` and in `others`, by stream id. Deleted streams are left out. */
 export async function logStartsOf(
   coordinator: RunCoordinator,
   lane: Ring,

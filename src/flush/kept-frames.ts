@@ -1,5 +1,7 @@
 /**
- * Copies the part of a slot generation that is flushed a second time, and closes the gaps between its offsets. Pure.
+ * After the coordinator has refused some runs of a diskless store, their records are flushed again without the
+ * duplicates. These pure functions copy the frames of the records that are kept, and renumber their offsets to close
+ * the gaps.
  */
 import { assert } from '../base/assert.ts';
 import { alignUp, viewOf, writeUint64 } from '../base/bytes.ts';
@@ -16,14 +18,17 @@ import { type FrameHeader, readFrameHeader } from '../record/frame-reader.ts';
 import { headerCount, keyFieldBytes, prefixBytes } from '../record/header-format.ts';
 import type { StreamFrames } from './slot-frames.ts';
 
-/** Local offsets that become those from `at` on. The range may begin inside a frame, but not end inside one. */
+/**
+ * The records with local offsets from `from` up to but excluding `to` are kept, and are renumbered to start at `at`.
+ * The range may begin inside a frame, but must not end inside one.
+ */
 export interface KeptRange {
   readonly from: number;
   readonly to: number;
   readonly at: number;
 }
 
-/** By stream id, the ranges of each run. All ascend. */
+/** By stream id, the runs to write, each as a list of ranges. Runs and ranges are in ascending order. */
 export type KeptRuns = ReadonlyMap<number, readonly (readonly KeptRange[])[]>;
 
 export interface Frames {
@@ -56,7 +61,10 @@ export function keptFrames(source: Frames, kept: KeptRuns): Frames {
   return { bytes, groups };
 }
 
-/** Returns the size of the copy. A publisher's tag stays valid, because it names the last record. */
+/**
+ * Copies the frame without its records before `range`, and returns the size of the copy. A publisher's frame also holds
+ * the publishing id of its last record. That id needs no change, because the last record is always kept.
+ */
 function copyFrame(frame: Uint8Array, header: FrameHeader, range: KeptRange, copy: Uint8Array): number {
   const view = viewOf(frame);
   const skipped = Math.max(0, range.from - header.firstOffset);

@@ -1,6 +1,7 @@
 /**
- * The atomic batches of a slot generation whose offsets the coordinator assigns. A stream's records are split into runs
- * at each batch, so that a refused one takes nothing else with it.
+ * Commits the atomic batches in a diskless store's slot generation. The coordinator *judges* each batch: it checks the
+ * batch's conditions, and accepts or refuses it as a whole. A batch's records get runs of their own, so that a refusal
+ * affects no other records.
  */
 import { assert, required } from '../base/assert.ts';
 import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';
@@ -14,7 +15,7 @@ const PART_WORK = 1;
 
 /** What a batch does to one stream. */
 export interface LocalPart extends Omit<BatchPart, 'run'> {
-  /** Where it stands among the stream's frames. */
+  /** The stream's next local offset at the moment when the batch was appended. */
   readonly localOffset: number;
   readonly records: number;
 }
@@ -22,12 +23,15 @@ export interface LocalPart extends Omit<BatchPart, 'run'> {
 export interface LocalBatch {
   readonly parts: readonly LocalPart[];
   readonly isJudged: boolean;
-  /** Called before each attempt to commit it: resolves once the coordinator has the offsets stored before it. */
+  /**
+   * Called before each attempt to commit the batch. It resolves once the consumer offsets that were stored before the
+   * batch have reached the coordinator, so that they cannot overwrite the batch's own.
+   */
   prepare(): Promise<void> | undefined;
   judged(answer: BatchAnswer): void;
 }
 
-/** By stream id, the ascending local offsets at which a new run starts. */
+/** Returns, by stream id, the ascending local offsets at which a new run must start. */
 export function* splitsOf(batches: readonly LocalBatch[]): Sliced<Map<number, number[]>> {
   const splits = new Map<number, number[]>();
   for (const { parts } of batches) {
@@ -41,8 +45,11 @@ export function* splitsOf(batches: readonly LocalBatch[]): Sliced<Map<number, nu
 }
 
 /**
- * Commits an object with its batches, and tells each what became of it. `runs` are those of `commit`, as they were
- * flushed. The answer marks only the runs that were refused for a publisher, and batches behind those stay unjudged.
+ * Commits an object with its batches, and tells each batch whether it was accepted. `runs` are the runs of `commit` as
+ * the job wrote them, with their local offsets.
+ *
+ * In the returned answer, a run is `refused` only if a conflict between publishers means that it must be flushed again.
+ * A batch that was refused because it follows such a run is not told anything, and is tried again with that run.
  */
 export async function commitLocalBatches(
   coordinator: Pick<Coordinator, 'commitBatches'>,
@@ -67,12 +74,15 @@ export async function commitLocalBatches(
   return { runs: answers, replayed: answer.replayed };
 }
 
-/** A plain run that was appended before a batch of its stream becomes a batch of its own, without conditions. */
+/**
+ * Lists the batches in the order in which they were appended, with the index of each in that list. A run of ordinary
+ * appends that precedes a batch of its stream becomes a batch without conditions, so that it keeps its place.
+ */
 function* inLogOrder(
   runs: readonly FlushedRun[],
   local: readonly LocalBatch[],
 ): Sliced<{ readonly batches: BatchPart[][]; readonly indexes: Map<LocalBatch, number> }> {
-  /** By stream id, the index of its first run that is in no batch yet. */
+  /** By stream id, the index of the stream's first run that has not been put into a batch yet. */
   const next = new Map<number, number>();
   yield* visit(runs, RUN_WORK, ({ streamId }, index) => next.has(streamId) || next.set(streamId, index));
   const batches: BatchPart[][] = [];

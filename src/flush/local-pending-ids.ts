@@ -1,14 +1,14 @@
-/** The publishers' pending ids in a slot generation whose offsets the coordinator assigns. */
+/** Attaches pending ids to the runs of a diskless store's commit, so that the coordinator can detect duplicates. */
 import { mapped, type Sliced } from '../base/slices.ts';
 import type { CommitRun, PendingLastId } from '../coordinator/coordinator.ts';
 import type { FlushedRun } from './flush-job.ts';
 
 const RUN_WORK = { withoutIds: 0.1, withIds: 2 };
 
-/** By stream id, in the order of the stream's runs; offsets are those of the slot generation's frames. */
+/** By stream id, the pending ids in the order of the stream's runs. Their offsets are local offsets. */
 export type LocalPendingIds = ReadonlyMap<number, readonly PendingLastId[]>;
 
-/** Gives each run the pending ids of its records. Their offsets then count from the start of the run, like its own. */
+/** Gives each run the pending ids of its records, with their offsets changed to count from the start of that run. */
 export function withPendingIds(runs: readonly FlushedRun[], pendingIds: LocalPendingIds): Sliced<CommitRun[]> {
   let taken = 0;
   return mapped(runs, pendingIds.size === 0 ? RUN_WORK.withoutIds : RUN_WORK.withIds, (run, index) => {

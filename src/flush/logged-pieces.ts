@@ -1,4 +1,8 @@
-/** The pieces that were compressed for the WAL and can become chunks as they are. */
+/**
+ * Lets a flush reuse the compression that was done for the WAL. The WAL compresses a block in *pieces*, each a group of
+ * frames, and keeps them in an area of the ring. A piece that holds only one stream's records can become a chunk of the
+ * segment without being compressed again.
+ */
 import { assert } from '../base/assert.ts';
 import { REUSED_PIECE_BYTES_MIN } from '../limits/limits.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
@@ -9,7 +13,7 @@ import type { SealedSlot } from '../ring/producer.ts';
 import { type Piece, readPieces } from '../wal/compressed-block.ts';
 import type { SettledFrames } from './stream-frames.ts';
 
-/** Frames of a run, and their LZ4 block. */
+/** The positions of a piece's frames in the ring, and their bytes as compressed with LZ4. */
 export interface LoggedPiece {
   readonly frames: readonly number[];
   readonly stored: Uint8Array;
@@ -18,7 +22,7 @@ export interface LoggedPiece {
 export class LoggedPieces {
   readonly #ring: SharedArrayBuffer;
   readonly #view: DataView;
-  /** By the index of their first frame in the ring. */
+  /** The reusable pieces, by the position of their first frame in the ring. */
   readonly #pieces = new Map<number, Piece>();
 
   constructor(ring: SharedArrayBuffer, geometry: RingGeometry, slots: readonly SealedSlot[]) {
@@ -34,8 +38,9 @@ export class LoggedPieces {
   }
 
   /**
-   * The piece that holds exactly the frames from `index` to some later one. There is none where it also held tracking,
-   * another stream, or records that were truncated since, or where its frames together exceed `rawBytesMax`.
+   * Returns the piece that consists exactly of `frames[index]` and zero or more of the stream's following frames.
+   * Returns `undefined` if the piece also holds a frame of tracking, another stream's frame, or records that have since
+   * been truncated. It does so too if the piece has several frames that together exceed `rawBytesMax`.
    */
   at({ frames, truncatedAt }: SettledFrames, index: number, rawBytesMax: number = Infinity): LoggedPiece | undefined {
     const first = frames[index] as number;

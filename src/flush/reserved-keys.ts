@@ -1,15 +1,20 @@
-/** Object keys, reserved in groups so that few flushes wait for a reservation. */
+/** Hands out object keys. It reserves them from the coordinator in groups, so that few flushes wait for that. */
 import type { Clock } from '../base/clock.ts';
 import type { Reservation } from '../coordinator/coordinator.ts';
 
-/** Unused keys are given up after this: an upload has the rest of the hour that a reservation lasts. */
+/**
+ * Unused keys are discarded at this age. A reservation lasts an hour, so an upload always has the rest of that hour.
+ */
 const KEYS_AGE_MAX = 600_000;
 
 export class ReservedKeys {
   readonly #reserve: () => Promise<Reservation>;
   readonly #clock: Clock;
   readonly #keys: string[] = [];
-  /** By both clocks: the monotonic one misses a suspended machine, and a jump that ends reservations. */
+  /**
+   * When the keys were reserved, by both clocks. The monotonic clock alone would miss a suspended machine or a jump of
+   * the wall clock, either of which can make the reservation expire.
+   */
   #reservedAt = { monotonic: 0, wall: 0 };
   #reserving: Promise<void> | undefined;
 
@@ -28,7 +33,7 @@ export class ReservedKeys {
     return this.#keys.shift() as string;
   }
 
-  /** The keys at hand are left to expire. */
+  /** Forgets the unused keys. Their reservations expire in the coordinator by themselves. */
   discard(): void {
     this.#keys.length = 0;
   }

@@ -1,4 +1,7 @@
-/** Writes one stream's part of a slot generation as a run: snapshot first, then records, tracking on the last chunk. */
+/**
+ * Writes one stream's frames as a run. A tracking snapshot, if there is one, comes first, and then the records. A
+ * tracking delta is attached to the last chunk of records, or gets its own chunk if the run has no records.
+ */
 import { truncatedFrame } from '../record/frame-truncation.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 import { readFrameHeader } from '../record/frame-reader.ts';
@@ -24,7 +27,7 @@ export class RunWriter {
   readonly #logged: LoggedPieces;
   readonly #pause: (() => void) | undefined;
 
-  /** `relative`: the coordinator assigns offsets, so every run counts from 0. */
+  /** `relative` says that the coordinator assigns the offsets, so every run counts from 0. */
   constructor(
     writer: SegmentWriter,
     ring: Uint8Array,
@@ -43,8 +46,9 @@ export class RunWriter {
   }
 
   /**
-   * Writes a run that is one chunk of records, without a promise: a slot generation of many streams has little else.
-   * Returns `undefined`, with nothing done, for any other run, and while the output has to be waited for.
+   * The fast path for a run whose records fit into one chunk, as nearly all do in a slot with many streams. It writes
+   * the run without creating a promise. For any other run, or if the segment's writer cannot take the bytes without
+   * waiting, it does nothing and returns `undefined`.
    */
   writeNow(streamId: number, settled: SettledFrames, compression: ChunkForm): SegmentRun | undefined {
     const { frames, tracking, nextOffset, epoch } = settled;
@@ -66,7 +70,10 @@ export class RunWriter {
     return this.#writer.endRun();
   }
 
-  /** Returns the run; `undefined` when there is nothing to write. `isTrimmed`: it gets offsets but no records. */
+  /**
+   * Writes the run and returns it, or returns `undefined` if there is nothing to write. With `isTrimmed`, the run
+   * covers the offsets of its frames but stores none of their records.
+   */
   async write(
     streamId: number,
     settled: SettledFrames,
@@ -75,7 +82,8 @@ export class RunWriter {
     isTrimmed = false,
   ): Promise<SegmentRun | undefined> {
     const { frames, nextOffset, epoch } = settled;
-    // A snapshot says all that the deltas say; where the coordinator assigns offsets, it keeps publishers too.
+    // No delta is written with a snapshot, which already includes the changes. A diskless store needs none either,
+    // because its coordinator keeps the tracking.
     const isTold = snapshot !== undefined || this.#relative;
     const delta = isTold ? NO_TRACKING : encodeTracking(settled.tracking);
     if (frames.length === 0 && delta.length === 0 && snapshot === undefined) return undefined;
@@ -90,7 +98,7 @@ export class RunWriter {
       this.#chunker.begin(firstOffset, compression, firstOffset - localOffset);
       if (isTrimmed) this.#chunker.cover(nextOffset);
       else await this.#addFrames(settled, compression);
-      // A truncation that nothing was appended behind has raised the epoch above that of every frame.
+      // The epoch is passed because a truncation with no later append raises it above the epoch of every frame.
       await this.#chunker.write(delta, epoch);
     }
     return this.#writer.endRun();
@@ -106,7 +114,7 @@ export class RunWriter {
     }
   }
 
-  /** Adds frames from `index` on to the open chunk. Returns the index of the first that needs another. */
+  /** Adds frames from `index` on to the open chunk. Returns the index of the first frame that needs a new chunk. */
   #fillChunk(settled: SettledFrames, index: number, compression: ChunkForm): number {
     const { frames, truncatedAt } = settled;
     const pieceBytesMax = compression === 'small' ? 2 * SMALL_CHUNK_BYTES : Infinity;
@@ -120,7 +128,7 @@ export class RunWriter {
     return index;
   }
 
-  /** Returns whether it fitted the open chunk. */
+  /** Adds the frame to the open chunk if it fits, and returns whether it did. */
   #addFrame(at: number, truncatedAt: number | undefined): boolean {
     const whole = truncatedAt === undefined;
     const source = whole ? this.#ring : truncatedFrame(this.#ring, at, truncatedAt);

@@ -1,7 +1,31 @@
 /**
- * Flushes sealed slot generations: several jobs run at once, and their commits happen in the order of the log. A slot
- * generation is released only when its segment is committed, so a crash at any step finds its records in one of the
- * two.
+ * A flush moves records from the ring into a segment, so that their slot and its WAL file can be reused. A *slot
+ * generation* is one use of a slot. It consists of *blocks*, the units that the WAL writes. A block holds *frames*,
+ * each with consecutive records, a tracking update or a truncation of one stream. Streams are interleaved there, while
+ * a segment has each stream's records together, as a run.
+ *
+ * A flush takes these steps:
+ *
+ * 1. `FlushScheduler.add` waits until the blocks are durable, and takes an object key that the coordinator has
+ * reserved.
+ * 2. A *job* (`flush-job.ts`), usually on a worker thread, groups the frames by stream (`slot-frames.ts`), applies
+ * truncations (`stream-frames.ts`), and writes the runs (`run-writer.ts`).
+ * 3. The scheduler commits the segment to the coordinator.
+ * 4. It calls `committed`, and the lane frees the slot.
+ *
+ * Jobs run concurrently, but commits happen in the order in which slots were added. A slot is freed only after its
+ * commit, so with a WAL a crash at any step leaves the records in the WAL or in a committed segment. During an outage,
+ * each step is retried. Any other failure stops all further commits.
+ *
+ * A run stores tracking either as a *delta*, which has only changes, or as a *snapshot* of the whole state.
+ *
+ * In a diskless store, the coordinator assigns offsets at the commit. Until then, frames have *local* offsets that this
+ * process counts, and runs are *relative*: they count from 0. The commit also carries atomic batches, and *pending
+ * ids*, the publishing ids of the uncommitted records. If another process has used the same publisher, the coordinator
+ * refuses the run, and the records that are not duplicates are flushed again.
+ *
+ * `Sliced` functions yield estimates of their work in microseconds (`_WORK`), so that the caller can let the event loop
+ * run.
  */
 import { assert } from '../base/assert.ts';
 import type { Announcer } from '../base/channels.ts';
@@ -32,18 +56,18 @@ import { isShortage, SHORTAGE_PATIENCE } from '../base/descriptors.ts';
 import { Turns } from '../base/turns.ts';
 import { backoff } from '../base/backoff.ts';
 
-/** Keys are reserved in groups, off the path of a flush. */
+/** Object keys are reserved this many at a time, so that few flushes wait for a reservation. */
 const KEYS_AT_ONCE = 16;
-/** A store that cannot be reached is asked again after this, doubling up to the maximum. */
+/** During an outage, the first retry comes after this many milliseconds. The pause doubles up to the maximum. */
 const RETRY_FIRST = 100;
 const RETRY_MAX = 10_000;
-/** Asking for a descriptor burdens no service. */
+/** A shortage of file descriptors is retried more often, because such retries put no load on any service. */
 const SHORTAGE_RETRY_MAX = 500;
-/** A worker that ends takes only its job with it: a slot generation is given to so many, one after the other. */
+/** If a worker thread dies, its job is run again on another. The flush fails once this many workers have died on it. */
 const WORKERS_MAX = 3;
-/** A slot generation that loses so often lets the other process get ahead. */
+/** After this many refused commits, the flush pauses before each try, so that the competing process can finish. */
 const REFUSALS_UNPAUSED = 4;
-/** Of a commit that has batches and no object. */
+/** The checksum in a commit that has atomic batches but no records, and therefore no object. */
 const NO_CHECKSUM = '0'.repeat(16);
 
 export interface FlushLane {
@@ -52,13 +76,16 @@ export interface FlushLane {
   readonly geometry: RingGeometry;
 }
 
-/** What is still to be committed of a slot generation whose offsets the coordinator assigns. */
+/** The part of a diskless store's slot generation that is not committed yet. */
 export interface LocalSlotGeneration {
   readonly pendingIds: LocalPendingIds;
-  /** In log order. */
+  /** The atomic batches, in the order in which they were appended. */
   readonly batches: readonly LocalBatch[];
   readonly kept: FlushJob['kept'];
-  /** Takes the answer of a commit. Resolves with false if a part must be flushed again. A rejection changes nothing. */
+  /**
+   * Applies the coordinator's answer to a commit. Resolves with false if some records must be flushed again. If it
+   * rejects, it has changed nothing and can be called again.
+   */
   settle(runs: readonly FlushedRun[], answer: CommitAnswer | undefined): Promise<boolean>;
 }
 
@@ -68,16 +95,20 @@ export interface FlushOptions {
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
   readonly clock: Clock;
-  /** Streams whose compression is not the default. */
+  /** Returns the compression of each stream that does not use the default, by stream id. */
   readonly compression: () => ReadonlyMap<number, ChunkForm>;
-  /** Absent without a WAL. The coordinator then assigns the offsets, and a commit advances no lane. */
+  /** Records how far each lane's WAL is flushed. It is absent in a diskless store. */
   readonly lanes?: LaneCoordinator | undefined;
-  /** Whether appends to the lane wait for what is being flushed, or would outrun a gentle flush. Default always. */
+  /**
+   * Whether the lane needs its flush at full speed, because appends are waiting for the slot or soon would be.
+   * Otherwise the job writes gently, in small pieces that leave the disk to the WAL. The default is full speed.
+   */
   readonly isPressed?: (lane: number) => boolean;
-  /** Absent with a WAL. */
+  /** Returns what a diskless store still has to commit of the slot generation. It is absent with a WAL. */
   readonly local?: (slot: SealedSlot) => LocalSlotGeneration;
   /**
-   * A slot generation is committed: its memory is free. Without an answer there was nothing to commit. It is awaited.
+   * Called when a slot generation is committed, so that its slot can be reused. `answer` is `undefined` if the segment
+   * had no runs. The next commit waits for the promise that this returns, if any.
    */
   readonly committed: (
     slot: SealedSlot,
@@ -85,22 +116,22 @@ export interface FlushOptions {
     answer: CommitAnswer | undefined,
     lane: FlushLane,
   ) => unknown;
-  /** What the commit of these runs is to wait for. Default nothing. */
+  /** May return a promise that the commit of these runs waits for. Compaction uses it to slow flushes down. */
   readonly admit?: ((runs: readonly SegmentRun[]) => Promise<void> | undefined) | undefined;
-  /** Default every segment goes to the object store. */
+  /** Stores small segments in PostgreSQL. Without it, every segment goes to the object store. */
   readonly inline?: InlineFlushes | undefined;
-  /** Flushing cannot go on. */
+  /** Called once, when a flush has failed for good. No later flush is committed. */
   readonly failed: (error: MillraceError) => void;
   readonly sleep: (milliseconds: number) => Promise<void>;
-  /** Default nobody hears of the segments. */
+  /** Emits the `flush` and `error` events, if it is given. */
   readonly announcer?: Announcer;
 }
 
-/** A segment that is not committed yet, and when its job began, on the monotonic clock. */
+/** A segment that is written but not committed yet. `startedAt` is the monotonic time at which its job began. */
 interface WrittenSegment {
   readonly segment: FlushedSegment | SerializedSegment;
   readonly startedAt: number;
-  /** Of an inline object. */
+  /** The bytes of the segment, if it is an inline object. */
   readonly content?: Uint8Array;
 }
 
@@ -111,12 +142,14 @@ export interface FlushCounters {
   running: number;
   waiting: number;
   retries: number;
-  /** Runs of a store without a WAL that the coordinator refused: a publisher in them had published elsewhere. */
+  /**
+   * Runs of a diskless store that the coordinator refused, because another process had used one of their publishers.
+   */
   refusedRuns: number;
 }
 
 export class FlushScheduler {
-  /** The ids of the streams that it has committed records of. Each pass of retention empties it. */
+  /** The ids of the streams that have had records committed. Each pass of retention clears the set. */
   readonly grown: Set<number> = new Set();
   readonly counters: FlushCounters = {
     segments: 0,
@@ -127,19 +160,22 @@ export class FlushScheduler {
     retries: 0,
     refusedRuns: 0,
   };
-  /** Deleted streams whose records the jobs to come leave out. */
+  /** The ids of deleted streams. Jobs that start from now on leave out their records. */
   readonly omitted: Set<number> = new Set();
   readonly #options: FlushOptions;
   readonly #keys: ReservedKeys;
-  /** Resolves when every flush so far is committed. */
+  /** Runs the commits one at a time, in the order of the calls to `add`. */
   readonly #commits = new Turns();
   #failure: MillraceError | undefined;
-  /** Nobody waits for a store that cannot be reached any more. */
+  /** Set by `hurry`. From then on, an outage fails the flush instead of being waited out. */
   #hurried = false;
-  /** How long a job waits for descriptors, or for its code: only `open` and `close` cannot wait for ever. */
+  /**
+   * How long a flush keeps retrying while the process lacks file descriptors or cannot load a module. The time is
+   * limited only for `open` and `close`, which must not wait for ever.
+   */
   #shortagePatience = Infinity;
   readonly #hurry = new Signal();
-  /** By stream id, of recovered slot generations. */
+  /** For each flush of a recovered slot generation, the log starts of its streams. */
   readonly #logStarts = new WeakMap<readonly SealedSlot[], FlushJob['logStarts']>();
   #lastRuns: WeakRef<FlushedRun[]> | undefined;
 
@@ -148,14 +184,14 @@ export class FlushScheduler {
     this.#keys = new ReservedKeys(() => options.coordinator.reserveObjects(KEYS_AT_ONCE), options.clock);
   }
 
-  /** A call of the coordinator has failed, which repeats it by itself. */
+  /** Counts and reports a failure that the coordinator is retrying by itself, if a flush is waiting. */
   noteOutage(error: unknown): void {
     if (this.counters.waiting > 0) this.#repeats(error);
   }
 
   /**
-   * Flushes slot generations that follow each other into one segment, oldest first, once `ready` resolves: their blocks
-   * are durable then.
+   * Flushes consecutive slot generations, given oldest first, into one segment. The job starts when `ready` resolves,
+   * which says that their blocks are durable.
    */
   add(
     lane: FlushLane,
@@ -166,7 +202,7 @@ export class FlushScheduler {
     this.counters.waiting += 1;
     detached(() => {
       const written = ready.then(() => this.#write(lane, slots, snapshots));
-      // The commit below waits for its turn; a rejection meanwhile is handled there.
+      // The commit below handles a rejection, but only when its turn comes. Until then it must not count as unhandled.
       written.catch(() => undefined);
       void this.#commits.take(async () => {
         try {
@@ -181,15 +217,16 @@ export class FlushScheduler {
   }
 
   /**
-   * Flushes the slot generations that recovery has found, each with its snapshots. Records that were deleted or trimmed
-   * since are left out: they may be what did not fit on the disk.
+   * Flushes the slot generations that recovery found in the WAL, each with its tracking snapshots. Records that have
+   * since been deleted or trimmed are left out, because the user may have removed them to make the flush fit on a full
+   * disk.
    */
   addRecovered(
     lane: FlushLane,
     slotGenerations: readonly SealedSlot[],
     snapshots: ReadonlyMap<number, FlushJob['snapshots']>,
   ): void {
-    // Side by side, every slot generation would add a slice to each turn of the event loop.
+    // The lookups run one at a time. Concurrent ones would each add their work to every turn of the event loop.
     const lookups = new Turns();
     for (const slot of slotGenerations) {
       const slots = [slot];
@@ -206,23 +243,20 @@ export class FlushScheduler {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /**
-   * From now on a store that cannot be reached is a failure: a pause under way ends, and the attempt after it is the
-   * last.
-   */
+  /** Stops waiting out outages. A pause between retries ends at once, and the next attempt is the last. */
   hurry(): void {
     this.#hurried = true;
     this.limitShortage();
     this.#hurry.notify();
   }
 
-  /** Begins no further attempt. One that is under way may still commit. */
+  /** Starts no further attempt at any flush. An attempt that is under way may still commit. */
   abandon(error: MillraceError): void {
     this.#failure ??= error;
     this.hurry();
   }
 
-  /** From now on a shortage of descriptors that lasts is a failure. */
+  /** From now on, a lasting shortage of file descriptors fails the flush. */
   limitShortage(): void {
     this.#shortagePatience = SHORTAGE_PATIENCE;
   }
@@ -247,7 +281,7 @@ export class FlushScheduler {
     slots: readonly SealedSlot[],
     snapshots: FlushJob['snapshots'],
   ): Promise<WrittenSegment> {
-    // Only a store that may come back is tried again, each time under a new name; a failed disk stops the engine.
+    // An outage is retried, each time under a new object key. Any other error, such as a failed disk, stops the store.
     return this.#persist(async () => {
       const inline = this.#options.inline?.takes(lane, slots) === true ? this.#options.inline : undefined;
       const objectKey = await (inline?.keys ?? this.#keys).take();
@@ -299,8 +333,8 @@ export class FlushScheduler {
   }
 
   /**
-   * Commits a segment. A machine that slept may wake up after the reservation of its key has ended: then the slot
-   * generation, which is still in the ring, is written again. So are the runs that the coordinator refuses.
+   * Commits a segment. If the reservation of its key has expired, as after the machine has slept, the slot generation
+   * is still in the ring and is written again under a new key. Runs that the coordinator refuses are written again too.
    */
   async #settle(
     lane: FlushLane,
@@ -325,21 +359,25 @@ export class FlushScheduler {
       } catch (error) {
         if (!isReservationEnded(error)) throw error;
         this.#repeats(error);
-        // Those that were reserved with it have ended too.
+        // The unused keys were reserved at about the same time, so they are assumed to have expired too.
         this.#keys.discard();
         this.#options.inline?.keys.discard();
       }
     }
   }
 
-  /** Runs outlive the young generation while their commit is synced. A manifest keeps none, so they are used again. */
+  /**
+   * Returns the previous flush's run objects for reuse. They live until their commit is synced, which is long enough to
+   * reach V8's old generation, where garbage is costly. They are reused only with a WAL, whose coordinator is known to
+   * keep no reference to them.
+   */
   #spareRuns(): FlushedRun[] {
     const runs = this.#lastRuns?.deref() ?? [];
     if (this.#options.lanes !== undefined) this.#lastRuns = new WeakRef(runs);
     return runs;
   }
 
-  /** Reservations end by themselves: an answer that does not come changes nothing. */
+  /** Releases the reservation of a key. A failure is ignored, because the reservation expires by itself. */
   async #giveUp(objectKey: string): Promise<void> {
     await this.#options.coordinator.abortObject(objectKey).catch(() => undefined);
   }
@@ -384,7 +422,7 @@ export class FlushScheduler {
     return answer;
   }
 
-  /** Returns the records of those that were taken. */
+  /** Counts the refused runs and notes the streams that grew. Returns the number of records in the accepted runs. */
   #countRuns(runs: readonly FlushedRun[], answer: CommitAnswer): number {
     let sum = 0;
     runs.forEach(({ streamId, records }, index) => {
@@ -398,12 +436,13 @@ export class FlushScheduler {
   }
 
   /**
-   * Repeats `action` while the service behind it cannot be reached. A commit whose answer was lost may have happened:
-   * asked again, it tells what it answered then.
+   * Repeats `action` while the coordinator or the object store is unavailable. Repeating a commit is safe: if it
+   * succeeded and only its answer was lost, the coordinator gives the same answer again.
    */
   async #persist<T>(action: () => Promise<T>): Promise<T> {
     let shortSince: number | undefined;
-    // Doubles the last pause, which a shortage may have capped, rather than counting attempts.
+    // Each pause is double the previous one. It is not derived from a count of attempts, because a shortage of file
+    // descriptors may have capped the previous pause.
     for (let pause = RETRY_FIRST; ; pause = backoff(1, pause, RETRY_MAX)) {
       if (this.#failure !== undefined) throw this.#failure;
       try {
@@ -435,12 +474,18 @@ export class FlushScheduler {
   }
 }
 
-/** Nothing was committed under the key, nor can be: any other conflict says that somebody else wrote. */
+/**
+ * Whether a commit was refused because the reservation of its key had expired. Nothing was or can be committed under
+ * that key, so the segment can safely be written again. Any other conflict means that another writer interfered.
+ */
 export function isReservationEnded(error: unknown): boolean {
   return isMillraceError(error, 'ERR_MILLRACE_CONFLICT') && error.details['reservationEnded'] === true;
 }
 
-/** The worker is gone, by no fault of the disk: whatever it left lies under a name that is never used again. */
+/**
+ * Whether the job failed because its worker thread died, and not because of the disk. A retry is safe, because it uses
+ * a new object key and so never meets what the dead worker wrote.
+ */
 function isWorkerEnded(error: unknown): boolean {
   return isMillraceError(error) && error.details['workerEnded'] === true;
 }

@@ -1,4 +1,4 @@
-/** A flushed segment as it crosses threads: its runs as one array of numbers. */
+/** Serializes a job's result for the message from its worker thread. All runs are sent as one array of numbers. */
 import type { Sliced } from '../base/slices.ts';
 import { type Mutable, numberAt, serializeRun, RUN_COLUMNS, deserializeRun } from '../record/run-columns.ts';
 import type { FlushedRun, FlushedSegment } from './flush-job.ts';
@@ -7,7 +7,7 @@ export interface SerializedSegment extends Omit<FlushedSegment, 'runs'> {
   readonly runs: Float64Array;
 }
 
-/** Numbers of a run. */
+/** Each run takes this many numbers in the array. */
 const COLUMNS: number = RUN_COLUMNS + 1;
 const STEP_RUNS = 256;
 
@@ -23,8 +23,9 @@ export function serializeSegment(segment: FlushedSegment): SerializedSegment {
 }
 
 /**
- * A segment stays serialized until it is committed: the runs of all that wait would not fit on the heap. Its runs go to
- * `runs`, and overwrite the objects there.
+ * Turns the numbers back into run objects. The scheduler calls this only just before the commit, because the run
+ * objects of all waiting segments might not fit on the heap. The result uses the array `runs`, and overwrites the
+ * objects in it.
  */
 export function* deserializeSegment(
   segment: FlushedSegment | SerializedSegment,
@@ -39,7 +40,7 @@ export function* deserializeSegment(
   return { ...segment, runs };
 }
 
-/** Returns how many. */
+/** Returns the number of runs that it deserialized, which serves as the estimate of its work. */
 function deserializeRuns(numbers: Float64Array, runs: FlushedRun[], from: number, to: number): number {
   for (let index = from; index < to; index += 1) {
     const run = deserializeRun(numbers, index * COLUMNS, runs[index]) as Mutable<FlushedRun>;

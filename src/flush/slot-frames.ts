@@ -1,28 +1,31 @@
-/** Groups the frames of slot generations by stream, in stream order and, within a stream, in log order. */
+/**
+ * Groups the frames of slot generations by stream. Groups are ordered by stream id, and each group's frames are in the
+ * order in which they were appended.
+ */
 import { atOnce, type Sliced } from '../base/slices.ts';
 import { payloadBytesAt, BLOCK_HEADER_BYTES, blockBytes } from '../ring/block-format.ts';
 import { FIRST_BLOCK_POSITION, type RingGeometry, slotBase } from '../ring/geometry.ts';
 import type { SealedSlot } from '../ring/producer.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
 
-/** The frames of one stream: indexes into the ring. */
+/** The frames of one stream, as byte positions in the ring. */
 export interface StreamFrames {
   readonly streamId: number;
   readonly positions: readonly number[];
 }
 
-/** Filler frames belong to no stream. */
+/** The stream id of a filler frame, which only pads a block and belongs to no stream. */
 const NO_STREAM = 0;
-/** The first entry stays unused. */
+/** Ends a stream's chain in `links`. The entry at index 0 is left unused, so that 0 can have this meaning. */
 const NO_LINK = 0;
 const FIRST_LINKS = 256;
 const STEP_FRAMES = 1024;
 const STEP_WORK = 256;
 
 /**
- * Walks every block of the slot generations, oldest first. Their bytes were checked when they were produced or
- * recovered. `others` are streams that get a group even without a frame. Each group is made in its turn, because lists
- * for all streams at once would triple the heap of a flush.
+ * Walks every block of the slot generations, oldest first. It does not validate the bytes, which were checked when they
+ * were appended or recovered. The streams in `others` get a group even if they have no frame. Each group is built only
+ * when the caller asks for it, because lists for all streams at once would triple the heap that a flush needs.
  */
 export function* groupFrames(
   view: DataView,
@@ -30,7 +33,7 @@ export function* groupFrames(
   slots: readonly SealedSlot[],
   others: Iterable<number> = [],
 ): Generator<StreamFrames> {
-  /** For each frame its position, and where the entry of its stream's previous frame begins. */
+  /** Two numbers for each frame: its position in the ring, and the index here of its stream's previous frame. */
   let links = new Uint32Array(FIRST_LINKS);
   let end = 2;
   const lasts = new Map(Array.from(others, (streamId) => [streamId, NO_LINK]));

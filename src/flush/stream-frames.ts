@@ -1,6 +1,6 @@
 /**
- * What the frames of one stream in a slot generation come to: which of them hold, where a truncation shortened one, and
- * the tracking they carry. Pure.
+ * Pure functions that *settle* one stream's frames in a flush. They apply the truncations among the frames to find
+ * which records remain, and collect the tracking that the frames carry.
  */
 import { readUint64 } from '../base/bytes.ts';
 import { FRAME_FIELD, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND } from '../record/frame-format.ts';
@@ -9,32 +9,37 @@ import { trackingIn } from '../record/tracking-frames.ts';
 import { hashPublisher, isSamePublisher, type TrackingEntry } from '../record/tracking-format.ts';
 import { coalesce } from '../record/tracking-state.ts';
 
-/** The stream goes on at `nextOffset`, which lies in older segments. */
+/** A truncation that may reach into older segments. The stream continues at `nextOffset`, under the new `epoch`. */
 export interface StreamTruncation {
   readonly nextOffset: number;
   readonly epoch: number;
 }
 
 export interface SettledFrames {
-  /** Those with offsets, as indexes of the ring. A slot generation may have too many for an object each. */
+  /**
+   * The ring positions of the remaining frames that cover offsets. They are plain numbers, because a slot generation
+   * may have too many frames to create an object for each.
+   */
   readonly frames: readonly number[];
-  /** By frame: the offset where a truncation ended it. Absent without a truncation. */
+  /** For each frame that a truncation shortened, by position, the offset at which it now ends. It may be absent. */
   readonly truncatedAt?: ReadonlyMap<number, number> | undefined;
   /** Whether the stream is the index of a feed. */
   readonly hasPages?: boolean;
-  /** Of the first frame; `nextOffset` without one. */
+  /** The first offset of the first remaining frame, or `nextOffset` if no frame remains. */
   readonly firstOffset: number;
-  /** Where the stream goes on behind these frames. */
+  /** The stream's next offset after these frames. */
   readonly nextOffset: number;
-  /** Epoch of the last of them. */
+  /** The stream's epoch after these frames. */
   readonly epoch: number;
-  /** Last entry of each reference. */
+  /** The latest tracking entry of each consumer and publisher. */
   readonly tracking: readonly TrackingEntry[];
-  /** The deepest truncation into what older segments hold; `undefined` when there is none. */
+  /**
+   * Of the truncations that may reach into older segments, the lowest offset and the latest epoch, if there are any.
+   */
   readonly truncation: StreamTruncation | undefined;
 }
 
-/** `positions` are in log order, and there is at least one. */
+/** `positions` must be in the order in which the frames were appended, and must not be empty. */
 export function settleFrames(view: DataView, positions: readonly number[]): SettledFrames {
   const frames: number[] = [];
   const tracked: number[] = [];
@@ -58,7 +63,7 @@ export function settleFrames(view: DataView, positions: readonly number[]): Sett
   return {
     frames,
     truncatedAt,
-    // In a ring, only the pages of feeds are sparse.
+    // A sparse frame has gaps between its offsets. In the ring, only the frames of a feed's index have that flag.
     hasPages: (flags & FRAME_FLAG.sparse) !== 0,
     firstOffset: frames[0] === undefined ? nextOffset : firstOffsetAt(view, frames[0]),
     nextOffset,
@@ -68,7 +73,11 @@ export function settleFrames(view: DataView, positions: readonly number[]): Sett
   };
 }
 
-/** Each record of a publisher may have its own tag. Only the last one holds, so the others are not decoded. */
+/**
+ * Returns the latest tracking entry of each reference. A publisher's frame has a *tag* with the publisher's name and
+ * last publishing id, and there may be one frame for each record. Only each publisher's last tag matters, so the frames
+ * are walked backwards and its earlier tags are not decoded.
+ */
 function trackingOf(view: DataView, tracked: readonly number[]): TrackingEntry[] {
   const newestFirst: TrackingEntry[][] = [];
   const tags = new Map<number, number>();
@@ -87,7 +96,8 @@ function trackingOf(view: DataView, tracked: readonly number[]): TrackingEntry[]
 }
 
 /**
- * The frames in pieces that start at the ascending `splits`, which lie between frames. The pieces carry no tracking.
+ * Divides the frames into groups, each of which becomes a run. A new group starts at each offset in `splits`, which
+ * must ascend and must not fall inside a frame. The groups carry no tracking.
  */
 export function splitFrames(view: DataView, settled: SettledFrames, splits: readonly number[]): SettledFrames[] {
   const pieces: number[][] = [];
@@ -106,8 +116,8 @@ export function splitFrames(view: DataView, settled: SettledFrames, splits: read
 }
 
 /**
- * Removes what lies at or behind `nextOffset`. Returns whether the truncation reaches the start of these frames or
- * before.
+ * Removes the records from `nextOffset` on. Returns true if no frame is left, in which case the truncation may also
+ * reach into older segments.
  */
 function truncate(view: DataView, frames: number[], truncatedAt: Map<number, number>, nextOffset: number): boolean {
   while (frames.length > 0 && firstOffsetAt(view, frames.at(-1) as number) >= nextOffset) frames.pop();

@@ -1,4 +1,7 @@
-/** Deletes objects that nothing needs any more: after their grace, or earlier for space or a deletion deadline. */
+/**
+ * Deletes garbage from the object store. An object normally waits for its grace period. It goes earlier if a deletion
+ * deadline requires that, or if the garbage exceeds the *allowance*, the number of bytes that may wait on a local disk.
+ */
 import { detached } from '../../base/detached.ts';
 import { Turns } from '../../base/turns.ts';
 import type { Grace } from '../../compaction/view/grace.ts';
@@ -13,28 +16,32 @@ import type { ObjectStore } from '../../object/object-store.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { earlyGarbage, shortenedGrace } from './garbage-plan.ts';
 
-/** Objects deleted in one step. */
+/** One step of deletion deletes at most this many objects. */
 export const DELETE_AT_ONCE = 1_000;
-/** How many objects that do not go a step may look past: it has to fetch their keys. */
+/** A step skips about this many undeletable objects at most, because it has to fetch the keys of all that it skips. */
 const PASSED_MAX = 20_000;
-/** Garbage in a directory that may wait for the default grace. */
+/** The allowance of an object store in a directory, while the disk has room. */
 export const ALLOWANCE_BYTES: number = 128 * MIB;
 
 export interface CollectorCounters {
-  /** Objects that are certainly gone, and answers that did not confirm it: those are asked for again. */
+  /** The number of objects that are certainly gone. */
   deleted: number;
+  /** The number of deletions that the object store did not confirm. The collector tries them again. */
   unconfirmed: number;
 }
 
-/** What a store that does not own its object location may not delete. */
+/**
+ * Limits deletion in a store that cannot prove that it owns the location of its objects. Another copy of the store may
+ * still need the older objects there.
+ */
 export interface Restriction {
-  /** `undefined` for the owner. */
+  /** Why the store may not be the owner. It is `undefined` for the owner. */
   readonly doubt: MillraceError | undefined;
-  /** Also true for an owner whose deletions only wait. */
+  /** Whether the store is the owner. This can be true despite a `doubt` that only postpones its deletions. */
   readonly isOwner: boolean;
-  /** Objects with lower numbers stay. */
+  /** Each object's key contains a number. The collector keeps the objects whose numbers are below this one. */
   readonly keptBelow: number;
-  /** Brings these up to date. */
+  /** Checks the ownership again, and updates the fields above. */
   review(): Promise<void>;
 }
 
@@ -55,39 +62,40 @@ const NOTHING_KEPT = { objects: 0, bytes: 0 };
 
 export class Collector {
   readonly counters: CollectorCounters = { deleted: 0, unconfirmed: 0 };
-  /** Keys that stay until the replica has copied them. */
+  /** The keys of objects that must not be deleted until the replica has copied them. */
   readonly pinned: Set<string> = new Set();
-  /** Called when `deadline` may have changed. The janitor sets it. */
+  /** Called when `deadline` may have changed, so that `Deletion` can adjust its timer. */
   onDeadline: () => void = () => undefined;
-  /** Called when objects that were due have not gone. They are tried again in the next round. */
+  /** Called when objects that were due could not be deleted. The next round tries them again. */
   onFailure: (error: unknown) => void = () => undefined;
   readonly #coordinator: Coordinator;
   readonly #objects: ObjectStore;
   readonly #allowanceBytes: () => number;
   readonly #restriction: Restriction | undefined;
   readonly #grace: Grace | undefined;
-  /** What is due under that grace, as of the latest look. */
+  /** Only with `#grace`: the latest summary of the garbage, and the grace period that deadlines leave for it. */
   #waiting: (GarbageSurvey & { readonly grace: number }) | undefined;
+  /** The garbage that the restriction forbids this store to delete. */
   #kept = NOTHING_KEPT;
   #overdue = 0;
   #deadline = Infinity;
   #undeleted: MillraceError | undefined;
   #isFailing = false;
-  /** How many of the oldest due objects were tried in vain: the next step takes those behind them first. */
+  /** How many of the oldest due objects could not be deleted. The next step starts with the objects after them. */
   #passed = 0;
-  /** Counts what `heed` has heard, which a deadline that was asked for before may lack. */
+  /** Counts the deadlines given to `heed`. If it changes during a query, the answer may lack the newest deadline. */
   #heeded = 0;
   #isClosing = false;
-  /** Who wants objects to stay, though nothing in the store needs them any more. */
+  /** The number of callers of `hold`, such as backups, that have not released it. Nothing is deleted meanwhile. */
   #holders = 0;
-  /** Deletions that overlap would ask for the same objects, and whoever holds them has to wait for all. */
+  /** Runs one deletion at a time. Concurrent ones would pick the same objects, and `hold` must wait for them all. */
   readonly #deletions = new Turns();
-  /** The prompted deletion that has not started yet: further prompts join it. */
+  /** The deletion that `prompt` has queued and that has not started yet. Further calls share it. */
   #prompted: Promise<void> | undefined;
 
   /**
-   * `allowanceBytes`: garbage that may wait now for the coordinator's grace.
-   * `grace`: takes the place of the coordinator's, and only deadlines shorten it.
+   * `allowanceBytes` returns the current allowance. If `grace` is given, it replaces the coordinator's grace period,
+   * and only deletion deadlines shorten it: the allowance does not.
    */
   constructor(
     coordinator: Coordinator,
@@ -109,7 +117,7 @@ export class Collector {
     return { isOwner, keptBytes: bytes, deadlineOverdue: this.#overdue };
   }
 
-  /** The shortest deletion deadline of a stream or of waiting garbage, in milliseconds; `Infinity` without one. */
+  /** The shortest deletion deadline of any stream or any waiting garbage, in milliseconds, or `Infinity`. */
   get deadline(): number {
     return this.#deadline;
   }
@@ -124,19 +132,19 @@ export class Collector {
     return this.#allowanceBytes() < ALLOWANCE_BYTES;
   }
 
-  /** A stream has this configuration from now on. */
+  /** Takes note of the deletion deadline in a stream's new config. */
   heed({ deletionDeadline = Infinity }: StreamConfig): void {
     if (deletionDeadline === Infinity) return;
     this.#heeded += 1;
     this.#setDeadline(Math.min(this.#deadline, deletionDeadline));
   }
 
-  /** Learns the deadlines of streams that were configured before, or by another process. */
+  /** Asks the coordinator for deadlines, which may have been set before this store opened or by another process. */
   async survey(): Promise<void> {
     await this.#early(false);
   }
 
-  /** There may be more garbage than the allowance. Never rejects: what fails is left to the next round. */
+  /** Deletes garbage while it exceeds the allowance. It never rejects, and leaves what fails to the next round. */
   prompt(): Promise<void> {
     if (this.#grace !== undefined) return Promise.resolve();
     this.#prompted ??= detached(() =>
@@ -144,7 +152,7 @@ export class Collector {
         .take(async () => {
           this.#prompted = undefined;
           while (await this.#hasExcess(this.#allowanceBytes())) {
-            // Every commit prompts: repeating a failure is left to the rounds.
+            // Any commit may call `prompt`, so a failure that persists is reported only by the rounds.
             if ((await this.#delete(DELETE_AT_ONCE, false, this.#isFailing)) === 0) return;
           }
         })
@@ -156,12 +164,16 @@ export class Collector {
     return this.#prompted;
   }
 
-  /** Deletes what is due and returns how many objects went. `hurried`: garbage under a deadline gets no grace. */
+  /**
+   * Deletes up to `atOnce` objects that are due, and returns how many are gone. If `hurried` is true, garbage under a
+   * deletion deadline gets no grace period.
+   */
   async collect(atOnce: number, hurried: boolean): Promise<number> {
     if (this.#restriction?.doubt !== undefined) await this.#restriction.review();
     const deleted = await this.#deletions.take(async () => {
       const count = await this.#delete(atOnce, hurried);
-      // What is overdue must be known while objects are held, and must not include what has just gone.
+      // The metric of overdue garbage needs its own update if `hold` prevented the deletion, or if overdue objects may
+      // just have been deleted.
       if (this.#holders > 0 || (count > 0 && this.#overdue > 0)) await this.survey();
       return count;
     });
@@ -170,7 +182,7 @@ export class Collector {
     return deleted;
   }
 
-  /** No process may come back to delete it: from now on, garbage with an allowance gets none. */
+  /** Lowers a finite allowance to zero as the store closes, because no later process may come to delete the garbage. */
   close(): void {
     this.#isClosing = true;
   }
@@ -214,7 +226,9 @@ export class Collector {
     this.#undeleted = error;
     this.#isFailing = error !== undefined;
     if (error !== undefined && !isQuiet) this.onFailure(error);
-    // Its row is all that shortens the grace of the other garbage, in any process. So it stays until that has gone.
+    // The witness is the garbage object with the strictest deadline. Its row in the coordinator may be the only thing
+    // that tells any process to shorten the grace period of the other garbage. So its deletion is not recorded until
+    // the other due garbage is gone.
     const witness = error === undefined && keys.length < atOnce ? 0 : this.#waiting?.strictest;
     const confirmed = witness ? gone.filter((key) => parseObjectKey(key)?.number !== witness) : gone;
     this.counters.deleted += confirmed.length;
@@ -223,7 +237,10 @@ export class Collector {
     return gone.length;
   }
 
-  /** Goes round all that are due, so that objects which never go hold back no newer ones. */
+  /**
+   * Returns the keys of due objects. Successive calls rotate through them, so that objects which cannot be deleted do
+   * not block newer ones.
+   */
   async #due(atOnce: number): Promise<string[]> {
     const passed = this.#passed;
     const waiting = this.#waiting;
@@ -236,14 +253,18 @@ export class Collector {
     return [...due.slice(passed), ...due.slice(0, passed)];
   }
 
-  /** Keys that go before their grace has passed. Updates `deadline`, what is kept and what is overdue on the way. */
+  /**
+   * Returns the keys of objects to delete before their grace period ends. It also updates `deadline`, and the figures
+   * for kept and overdue garbage.
+   */
   async #early(hurried: boolean): Promise<string[]> {
     const heeded = this.#heeded;
     const deadline = (await this.#coordinator.streamRules()).shortestDeadline;
     const learn = (shortest: number): void =>
       this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
     if (this.#grace !== undefined) {
-      // No dump or backup refers to an object that was never committed, so those get the usual grace.
+      // A long grace period protects backups and dumps of the database. Neither refers to an object that was never
+      // committed, so such objects get the default grace period.
       const usual = COORDINATOR_TIMES_DEFAULT.deleteGrace;
       const survey = await this.#coordinator.surveyGarbage(usual, this.#restriction?.keptBelow ?? 0);
       learn(Math.min(deadline, survey.timeLeft));
@@ -264,7 +285,10 @@ export class Collector {
     return keptBelow > 0 && isKept(key, keptBelow);
   }
 
-  /** What may be deleted. The rest is only counted, so that it neither hastens the rounds nor uses the allowance. */
+  /**
+   * Lists the garbage that this store may delete. Garbage that the restriction keeps is only counted, so that it
+   * neither makes the rounds more frequent nor uses up the allowance.
+   */
   async #garbage(): Promise<{ now: number; garbage: ObjectDescription[] }> {
     const { now, objects } = await this.#coordinator.stats();
     const all = objects.deleting === 0 ? [] : await this.#coordinator.listObjects({ state: 'deleting' });

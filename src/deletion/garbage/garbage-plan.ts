@@ -1,9 +1,9 @@
-/** Which garbage goes before its grace has passed. Pure. */
+/** Pure functions that decide which garbage is deleted before its grace period ends. */
 import { CLEANER_INTERVAL, type Grace, shortGrace } from '../../compaction/view/grace.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import { timeLeft } from '../../coordinator/object-deadline.ts';
 
-/** The grace, and the pause between two rounds, each take at most this share of a deletion deadline. */
+/** The grace period, and the pause between two rounds, each take at most this share of a deletion deadline. */
 export const DEADLINE_SHARE: number = 1 / 4;
 
 export type GarbageObject = Pick<
@@ -12,17 +12,17 @@ export type GarbageObject = Pick<
 >;
 
 export interface GarbageLimits {
-  /** Coordinator time. */
+  /** The coordinator's time. */
   readonly now: number;
-  /** Bytes of garbage that may wait. */
+  /** How many bytes of garbage may wait for their grace period. */
   readonly allowanceBytes: number;
   /** The shortest deletion deadline of any stream; `Infinity` without one. */
   readonly deadline: number;
-  /** Garbage under a deadline gets no grace at all. */
+  /** Whether garbage under a deletion deadline is deleted without any grace period. */
   readonly hurried: boolean;
 }
 
-/** Oldest first. */
+/** Returns the objects to delete early, for a deadline or to get within the allowance, oldest first. */
 export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageLimits): GarbageObject[] {
   const { now, allowanceBytes, hurried } = limits;
   let waitingBytes = garbage.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -30,7 +30,8 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
   for (const object of garbage.toSorted((left, right) => left.stateAt - right.stateAt)) {
     const grace = Math.min(limits.deadline, timeLeft(object)) * DEADLINE_SHARE;
     const isDue = hurried ? grace < Infinity : now - object.stateAt >= grace;
-    // A job would fail without its input: only a deadline or a full disk is worth that.
+    // An object with a `jobId` is still an input of a compaction job, which would fail without it. Only a deadline or
+    // an allowance of zero, as on a full disk, justifies that.
     const isExcess = allowanceBytes === 0 || (waitingBytes > allowanceBytes && object.jobId === undefined);
     if (!isDue && !isExcess) continue;
     early.push(object);
@@ -40,9 +41,11 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
 }
 
 /**
- * What deadlines leave of the grace of a shared store, or of one that was given.
- * `least` is the least `timeLeft` of its garbage. The result is for all objects: older ones may hold copies of the
- * same records, and a dump that lacks one object needs none of the others.
+ * Returns the grace period that deletion deadlines leave, for a shared store or one with an explicit `deleteGrace`.
+ * `deadline` is the shortest deadline of any stream, and `least` is the least `timeLeft` of any garbage.
+ *
+ * The result applies to all garbage. Older objects may hold copies of the records that must be erased. And once one
+ * object of a dump of the database is gone, keeping its other objects is useless.
  */
 export function shortenedGrace(grace: Grace, deadline: number, least: number, hurried: boolean): number {
   if (deadline >= grace.leastDeadline && least >= grace.length + CLEANER_INTERVAL) return grace.length;

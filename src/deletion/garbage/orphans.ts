@@ -1,7 +1,7 @@
 /**
- * The slow way to garbage: lists the object store and looks for objects that the coordinator does not know. Every
- * object is known from before its first byte until after its deletion, so there should be none; a writer that stopped
- * for hours and then went on, or metadata restored from a backup, may leave some.
+ * Lists the whole object store to find and delete *orphans*, which are objects that the coordinator does not know. The
+ * coordinator knows every object from before its first byte until after its deletion, so there should be none. But a
+ * writer that was suspended for hours, or metadata that was restored from a backup, can leave some.
  */
 import type { SteadyTime } from '../../base/clock.ts';
 import type { ObjectCoordinator, StatusCoordinator } from '../../coordinator/coordinator.ts';
@@ -13,14 +13,14 @@ import type { ObjectEntry, ObjectStore } from '../../object/object-store.ts';
 import { type DurationInput, toMilliseconds } from '../../units/values.ts';
 import { isSweepRefused, unfinishedBefore } from './unfinished.ts';
 
-/** How orphans are looked for. */
+/** Options of a search for orphans. */
 export interface OrphanOptions {
   /** Only report. Default false. */
   readonly dryRun?: boolean;
   /**
-   * Milliseconds since an object was written until it may be an orphan; at least an hour. Must be more than the age of
-   * any backup that the coordinator's metadata was restored from: what was written after it looks like an orphan.
-   * Default 24 hours.
+   * An object counts as an orphan only if it was written this many milliseconds ago, which must be at least an hour. If
+   * the coordinator's metadata was restored from a backup, this must exceed the backup's age, because objects written
+   * after the backup look like orphans. Default 24 hours.
    */
   readonly minAge?: DurationInput;
 }
@@ -29,30 +29,30 @@ export interface OrphanOptions {
 export interface OrphanReport {
   /** Objects of this store that its coordinator does not know, older than `minAge`. */
   readonly orphans: number;
-  /** Their size in all. */
+  /** The total size of the orphans. */
   readonly orphanBytes: number;
-  /** How many of them are certainly gone now; none after a dry run. */
+  /** How many orphans are certainly gone now. It is 0 after a dry run. */
   readonly deleted: number;
-  /** Why the others are still there; absent if none are, and after a dry run. */
+  /** Why some orphans could not be deleted. It is absent if all were, and after a dry run. */
   readonly deletionError?: MillraceError;
-  /** The first thousand of them, in the order of their keys. */
+  /** The first thousand orphans, in the order of their keys. */
   readonly listed: readonly ObjectEntry[];
-  /** Unknown objects that are too young to be judged. */
+  /** The number of unknown objects that are younger than `minAge`. */
   readonly young: number;
-  /** Keys of unknown objects, a thousand at most, that are not, or not recognisably, of this store: never deleted. */
+  /** The keys of up to a thousand unknown objects that are not recognisably this store's. They are never deleted. */
   readonly foreign: readonly string[];
-  /** Objects in the making that nobody makes any more: deleted, or after a dry run found. */
+  /** How many abandoned temporary files and unfinished uploads were deleted, or were found by a dry run. */
   readonly unfinished: number;
-  /** Why objects in the making could not be listed or removed, such as a missing permission; absent if they could. */
+  /** Why unfinished objects could not be listed or removed, such as a missing permission. Otherwise it is absent. */
   readonly unfinishedSkipped?: string;
-  /** Objects in the object store. */
+  /** The number of objects in the object store. */
   readonly objects: number;
 }
 
 const OPTION_NAMES: ReadonlySet<string> = new Set(['dryRun', 'minAge']);
 const ORPHAN_AGE_DEFAULT: number = 24 * 3_600_000;
 const ORPHAN_AGE_MIN = 3_600_000;
-/** Keys of one question to the coordinator, and of one deletion. */
+/** This many keys are looked up in the coordinator, and deleted, at a time. */
 const BATCH = 1_000;
 const NAMED_MAX = 1_000;
 
@@ -60,9 +60,9 @@ export interface OrphanSearch {
   readonly coordinator: ObjectCoordinator & StatusCoordinator;
   readonly objects: ObjectStore;
   readonly storeId: Uint8Array;
-  /** Kept since before what may be in the making was begun. */
+  /** A clock that has run since the store opened, and ignores jumps of the wall clock. */
   readonly time: SteadyTime;
-  /** The objects that say who owns the location are left out. */
+  /** Recognises the objects that record which store owns the location. The search skips them. */
   readonly isOwnershipKey: (key: string) => boolean;
   /** Only the store's own segments can be orphans. */
   readonly isSegmentOf: (objects: ObjectStore, storeId: Uint8Array, entry: ObjectEntry) => Promise<boolean>;
@@ -120,7 +120,7 @@ class Findings {
   async judge(entries: readonly ObjectEntry[]): Promise<void> {
     const { coordinator, objects, storeId, isSegmentOf } = this.#search;
     this.#objects += entries.length;
-    // Asked after the listing: an object that was reserved meanwhile is known by now.
+    // The coordinator is asked after the listing, so it knows any listed object that was reserved in the meantime.
     const classes = await coordinator.classifyKeys(entries.map(({ key }) => key));
     const orphans: ObjectEntry[] = [];
     for (const [index, entry] of entries.entries()) {

@@ -12,8 +12,9 @@ const UNFINISHED_AGE: number = 2 * COORDINATOR_TIMES_DEFAULT.reservationTtl;
 const SWEEP_REFUSALS = ['ERR_MILLRACE_UNSUPPORTED', 'ERR_MILLRACE_REFUSED', 'ERR_MILLRACE_NOT_OWNER'] as const;
 
 /**
- * Whether the store cannot sweep, which is not a failure. Some servers cannot list unfinished uploads. The permission
- * to list them is optional, because S3 cannot limit it to a prefix. A store that does not own its objects may not sweep.
+ * Whether the error says that the store cannot sweep, which is not a failure. Some servers cannot list unfinished
+ * uploads. The permission to list them is optional, because S3 cannot limit it to a prefix. A store that does not own
+ * the location of its objects may be refused too.
  */
 export function isSweepRefused(error: unknown): error is MillraceError {
   return SWEEP_REFUSALS.some((code) => isMillraceError(error, code));
@@ -29,8 +30,8 @@ export function unfinishedBefore(coordinatorTime: number, time: SteadyTime): num
 
 /**
  * Runs at open, and deletes the objects that the previous writer reserved and never committed. That process has ended,
- * and no reader ever saw them. With `sweeps`, its unfinished objects are deleted too, whatever their age. Only keys that
- * the coordinator knows are swept that way, because another store may be writing to the same location.
+ * and no reader ever saw them. With `sweeps`, its unfinished objects are deleted too, whatever their age. That applies
+ * only to keys that the coordinator knows, because another store may be writing to the same location.
  */
 export async function removeUnfinished(coordinator: Coordinator, objects: ObjectStore, sweeps = false): Promise<void> {
   const isOwn = async (key: string): Promise<boolean> => (await coordinator.classifyKeys([key]))[0] !== 'unknown';
@@ -44,7 +45,7 @@ async function removeReserved(coordinator: Coordinator, objects: ObjectStore): P
   const reserved = await coordinator.listObjects({ state: 'reserved' });
   if (reserved.length === 0) return;
   const keys = reserved.map(({ key }) => key);
-  // All at once, so that they share one sync of the manifest.
+  // The reservations are aborted concurrently, so that they share one sync of the manifest.
   await Promise.all(keys.map((key) => coordinator.abortObject(key)));
   // Opening does not wait out an outage of the object store. Housekeeping later deletes whatever is left.
   const gone = await objects.delete(keys).catch(() => []);

@@ -1,6 +1,6 @@
 /**
- * Applies `retention.maxBytes` to compacted streams, those with `cleanup: 'compact'`. The limit counts what key
- * compaction would leave, so a compacted stream is read backwards, whether or not compaction runs.
+ * Applies `retention.maxBytes` to compacted streams, which are those with `cleanup: 'compact'`. The limit counts only
+ * the records that key compaction would leave, whether or not it has run. To count them, the stream is read backwards.
  */
 import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
@@ -18,22 +18,25 @@ import { BATCH_WORK, RUN_WORK, userBytesOf } from './size-trims.ts';
 
 /** How long replaced values may keep a compacted stream above its limit before the store warns. */
 const PATIENCE: number = 30 * 60_000;
-/** Of the heap, for the keys of records that are not compacted yet. */
+/** A count may use this much of the heap to remember the keys of records that are not compacted yet. */
 const KEY_BYTES_MAX: number = 16 * MIB;
 const KEY_OVERHEAD_BYTES = 56;
-/** With this share of replaced values, a compacted stream is worth a key compaction. */
+/** A stream needs key compaction if replaced values make up more than this share of the bytes that were read. */
 const REPLACED_SHARE = 0.2;
 
 type Size = Pick<OversizedStream, 'maxBytes' | 'userBytes' | 'firstOffset'>;
 
+/**
+ * What the last read of a stream found. The stream is not read again while its `maxBytes` stays the same and its size
+ * lies between `userBytes` and `restsUpTo`.
+ */
 interface Look {
   readonly name: string;
-  /** The stream is not read again while this stays, and its bytes lie between `userBytes` and `restsUpTo`. */
   readonly maxBytes: number;
   firstOffset: number;
   userBytes: number;
   restsUpTo: number;
-  /** Monotonic time; `Infinity` if it needs no key compaction, or has had its warning. */
+  /** The monotonic time at which to warn. It is `Infinity` if no key compaction is needed, and after the warning. */
   warnsAt: number;
 }
 
@@ -42,7 +45,7 @@ export class CompactedSizeTrims {
   readonly #clock: Clock;
   readonly #overfull: Set<number>;
   readonly #looks = new Map<number, Look>();
-  /** The compacted streams whose last look found that they need key compaction. */
+  /** The ids of the streams whose last read found that they need key compaction. */
   readonly #waiting = new Set<number>();
   readonly #slicer = new Slicer();
 
@@ -53,17 +56,17 @@ export class CompactedSizeTrims {
     this.#overfull = overfull;
   }
 
-  /** Forgets the other streams. */
+  /** Forgets every stream that is not in `due`. */
   keepOnly(due: ReadonlySet<number>): void {
     for (const streamId of this.#looks.keys()) if (!due.has(streamId)) this.forget(streamId);
   }
 
-  /** Whether the last look at the stream still holds. Warns if it has waited too long for key compaction. */
+  /** Whether the result of the stream's last read is still valid. Warns if key compaction is long overdue. */
   rests(streamId: number, { maxBytes, userBytes, firstOffset }: Size): boolean {
     const last = this.#looks.get(streamId);
     if (last === undefined) return false;
     if (firstOffset > last.firstOffset) {
-      // A trim takes only the oldest records, and changes nothing about the others.
+      // The result stays valid after a trim, which removes only the oldest records and changes none of the others.
       last.firstOffset = firstOffset;
       last.userBytes = Math.min(last.userBytes, userBytes);
       last.restsUpTo = Math.min(last.restsUpTo, userBytes + (TRIM_ABOVE - 1) * Math.max(maxBytes, userBytes));
@@ -79,7 +82,7 @@ export class CompactedSizeTrims {
     return firstOffset === last.firstOffset && userBytes <= last.restsUpTo;
   }
 
-  /** Where the stream is to start; `undefined` if it stays as it is. */
+  /** Returns the stream's new log start, or `undefined` if it needs no trim. */
   async find(stream: StreamDescription): Promise<RetainedFrom | undefined> {
     const { streamId, name, config } = stream;
     const { maxBytes = Infinity } = config.retention;
@@ -101,7 +104,8 @@ export class CompactedSizeTrims {
     });
     remember(trim?.offset ?? firstOffset);
     if (live.needsCompaction) this.#waiting.add(streamId);
-    // Under `minLag`, each run that ripens would have the stream copied.
+    // A stream with `minLag` does not ask for an early key compaction. It would be rewritten again each time that
+    // another of its runs became old enough to compact.
     if (live.needsCompaction && config.keyCompaction?.minLag === undefined) this.#overfull.add(streamId);
     return trim;
   }
@@ -116,7 +120,7 @@ export class CompactedSizeTrims {
     const { coordinator } = this.#source;
     const runs: { run: FoundRun; from: number; epoch: number }[] = [];
     for await (const found of runsOf(coordinator, streamId)) {
-      // A merge came in between, so records would count twice.
+      // Runs overlap only if a merge was committed during this loop. Their records would then count twice.
       if (runs.length > 0 && found.run.firstOffset < found.from) return undefined;
       runs.push(found);
       await this.#slicer.spend(RUN_WORK);
@@ -127,7 +131,8 @@ export class CompactedSizeTrims {
     for (const { run, from } of runs.reverse()) {
       if (run.records > 0 && live.bytes < maxBytes) await this.#count(run, from, maxBytes, live);
     }
-    // Replaced values in front of all else go as the runs of any stream do.
+    // If the live records are below the limit, only the oldest runs that hold nothing but replaced values may go. As in
+    // any stream, they go only while `maxBytes` remain, and the newest run stays.
     const end =
       live.bytes >= maxBytes ? Infinity : Math.min(await excessEnd(coordinator, streamId, maxBytes), newest.from);
     const offset = Math.min(live.oldestNeeded, end);
@@ -150,7 +155,10 @@ export class CompactedSizeTrims {
 
 /** Counts the bytes that key compaction would leave of a stream. The caller adds the records newest first. */
 export class LiveBytes {
-  /** Tombstones go by themselves and must not push live keys out, so they do not count. */
+  /**
+   * The size of the records that would be left. Tombstones do not count, because they are removed in time anyway, and
+   * must not push live keys out.
+   */
   bytes = 0;
   readBytes = 0;
   /** The offset of the oldest record that is not known to be replaced. */
@@ -167,7 +175,10 @@ export class LiveBytes {
     return this.#room < 0 || this.#replacedBytes > REPLACED_SHARE * this.readBytes;
   }
 
-  /** A record that `isCompacted` has no older one of its key. */
+  /**
+   * Counts one record. `isCompacted` says that key compaction has processed it, so that no older record has the same
+   * key, and the key need not be remembered.
+   */
   add(batch: RecordBatch, index: number, isCompacted: boolean): void {
     const key = batch.key(index);
     const bytes = userBytesOf(batch, index);
@@ -179,7 +190,8 @@ export class LiveBytes {
     }
     this.oldestNeeded = batch.offset(index);
     if (name !== undefined && !isCompacted && this.#room >= 0) this.#note(name);
-    // With too many keys to tell what is replaced, only what the last key compaction has left counts.
+    // Once there are too many keys to remember, replaced values cannot be recognised. The count then starts again, and
+    // includes only the records that key compaction has already processed.
     if (this.#room < 0 && !isCompacted) this.bytes = 0;
     else if (name === undefined || batch.value(index) !== null) this.bytes += bytes;
   }

@@ -1,4 +1,24 @@
-/** Finds the expired records of a stream, also inside a run. */
+/**
+ * Finds the expired records of a stream, also inside a run.
+ *
+ * Two kinds of timestamp say nothing about a record's age: *early* ones, from before 1973, and *future* ones, over a
+ * day ahead. Such a record ages from when it was stored, which is the commit of its first segment. While the store's
+ * own clock is before 1973, no timestamp counts as early.
+ *
+ * A rewrite gives a segment a new commit time, so compaction first saves the old time in the coordinator, as a *date
+ * marker*. It may round that time up by `maxAge` / 32. If `deletionDeadline` / 8 is shorter, it rounds by that, but by
+ * no less than `maxAge` / 1,024. Without a marker, the record ages from its last rewrite, or from when it first holds
+ * up retention if that is earlier. A record has no marker if:
+ *
+ * - the stream had no `maxAge` during the rewrite, or was truncated afterwards;
+ * - the clock was ahead too, so that the timestamp did not look like a future one;
+ * - the disk was full, or a custom coordinator had no room for the marker;
+ * - a release up to 0.2.0 rewrote the segment, or one up to 0.9.0 did and the timestamp is early;
+ * - a local manifest already held 32 markers for each MiB of the heap's old space;
+ * - the stream has reached the maximum number of consumers, whose offsets then displace the markers.
+ *
+ * While the disk is full or the stream has the maximum number of consumers, only the last rewrite counts.
+ */
 import { type DateMarker, DateMarkers, FUTURE_MAX, storedEnd } from '../../compaction/common/date-markers.ts';
 import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
@@ -13,11 +33,11 @@ export interface RecordSource {
   readonly segments: SegmentAccess;
 }
 
-/** The records of a stream in front of `offset` may go, as long as it is at `epoch`. */
+/** Says that a stream's records below `offset` may be removed, provided that the stream is still at `epoch`. */
 export interface RetainedFrom {
   readonly offset: number;
   readonly epoch: number;
-  /** The first of the objects that hold them. */
+  /** The first object that holds any of the removable records. */
   readonly objectKey: string;
 }
 
@@ -25,18 +45,19 @@ export interface RetainedFrom {
 export interface StoredPrefix {
   readonly endOffset: number;
   readonly epoch: number;
-  /** The segment with the last of them. */
+  /** The segment that holds the last of these records. */
   readonly objectKey: string;
 }
 
-/** A new first offset, with the config and the epoch that it was judged by. */
+/** A new log start for a stream, with the config and the epoch from which it was computed. */
 export interface Trim extends Pick<RetainedFrom, 'offset' | 'epoch'> {
   readonly stream: StreamDescription;
 }
 
 /**
- * Ever longer prefixes of records that are older than `cutoff`. Those stamped early or in the far future count from
- * when they were stored, and the latter go only to make way for an expired record behind them.
+ * Yields ever longer prefixes of the stream whose records are older than `cutoff`. Records with future timestamps are
+ * included only if an expired record follows them. If a record with an early or future timestamp ends the search
+ * because it was stored too recently, `onHeldUp` gets the prefix that ends with it.
  */
 export async function* expiredPrefixes(
   source: RecordSource,
@@ -47,7 +68,7 @@ export async function* expiredPrefixes(
 ): AsyncGenerator<RetainedFrom> {
   const dates = new DateMarkers(source.coordinator);
   let markers: DateMarker[] | undefined;
-  // The records of the segment below this offset were stored before the cutoff.
+  // `oldEnd` returns the offset below which the segment's records are known to have been stored before the cutoff.
   const oldEnd = async (epoch: number, objectKey: string): Promise<number> => {
     if ((await dates.committedAt(objectKey)) < cutoff) return Infinity;
     return storedEnd((markers ??= await dates.read(streamId)), epoch, cutoff);
@@ -69,8 +90,8 @@ export async function* expiredPrefixes(
 }
 
 /**
- * Records in a row that have all expired or are all in the far future, up to the first that is neither. If that one has
- * an early timestamp, it comes last as `young`.
+ * Yields the stream's oldest records in stretches, each of which is either all expired or all in the future. It stops
+ * at the first record that is neither. If that record has an early timestamp, it is yielded last, as `young`.
  */
 async function* leadingStretches(
   { coordinator, segments }: RecordSource,
@@ -109,7 +130,7 @@ async function* leadingStretches(
   }
 }
 
-/** The end of the leading runs without which the stream still holds `maxBytes`; 0 without any. */
+/** Returns the offset up to which whole runs can be removed while the stream keeps `maxBytes`, or 0 if none can. */
 export async function excessEnd(coordinator: Coordinator, streamId: number, maxBytes: number): Promise<number> {
   const { userBytes, nextOffset } = await coordinator.streamTotals(streamId);
   let rest = userBytes;
@@ -122,7 +143,10 @@ export async function excessEnd(coordinator: Coordinator, streamId: number, maxB
   return end;
 }
 
-/** From the log start on, each with its first readable offset. Ends early when the stream changes in between. */
+/**
+ * Yields the stream's runs from its log start on, each with its first readable offset as `from`. It ends early if the
+ * stream is trimmed or truncated in the meantime.
+ */
 export async function* runsOf(
   coordinator: Coordinator,
   streamId: number,

@@ -1,9 +1,11 @@
 /**
- * Applies the retention of all streams. It asks which are due, finds their new first offsets, and trims.
- * Each trim names the epoch and the config that it was judged by, and the coordinator refuses it if either has changed.
+ * Applies the retention limits of all streams. It asks the coordinator which streams are due, finds their new log
+ * starts, and trims them. Each trim names the epoch and the config from which it was computed, and the coordinator
+ * refuses the trim if either has changed.
  *
- * `trimRuns` removes whole runs, and is cheap enough to follow every commit. `pass` reads segments: a merged run may
- * span weeks, hold a record from the far future, or be larger than `retention.maxBytes`.
+ * `trimRuns` removes whole runs. It needs only metadata, and is cheap enough to follow every commit. `pass` reads
+ * segments to trim inside a run. That is needed because a merged run may span weeks, hold a record from the far future,
+ * or be larger than `retention.maxBytes`.
  */
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
@@ -24,9 +26,9 @@ import { CompactedSizeTrims } from './compacted-size-trims.ts';
 import type { Trimming } from './trimming.ts';
 import { trimWholeRuns } from './whole-runs.ts';
 
-/** Streams that are looked at side by side, and whose trims share a sync. */
+/** This many streams are checked concurrently, and their trims share a sync. */
 const STREAMS_AT_ONCE = 32;
-/** Streams whose deletions share a sync or a transaction. */
+/** This many emptied streams are deleted together, in one sync or transaction. */
 const DELETED_AT_ONCE = 512;
 /** The work for each stream that is selected or filtered by its id, deleted, or checked for a trim. */
 const STREAM_WORK = { select: 0.25, filter: 0.5, delete: 10, check: 40 };
@@ -34,9 +36,10 @@ const STREAM_WORK = { select: 0.25, filter: 0.5, delete: 10, check: 40 };
 export interface RetentionParts extends RecordSource {
   readonly trimming: Trimming;
   readonly clock: Clock;
+  /** Reports an error after which the pass goes on. */
   readonly failed: (error: unknown) => void;
   readonly clockTrust: ClockTrust;
-  /** Deletes those that nothing was appended to meanwhile. */
+  /** Deletes the given empty streams, except any that has had an append in the meantime. */
   readonly deleteEmptied: (streams: readonly StreamDescription[]) => Promise<void>;
 }
 
@@ -44,20 +47,20 @@ export class Retention {
   readonly #parts: RetentionParts;
   readonly #sizeTrims: SizeTrims;
   readonly #compactedSizeTrims: CompactedSizeTrims;
-  /** Each look at a compacted stream holds keys in memory. */
+  /** Compacted streams are checked one at a time, because each check holds the stream's keys in memory. */
   readonly #compactedTurns = new Turns();
   readonly #clock: Clock;
-  /** Of the streams that were looked at lately, the monotonic time of their next turn. */
+  /** A stream *rests* after a check of its records' ages. This maps its id to the monotonic time of its next check. */
   readonly #restsUntil = new Map<number, number>();
-  /** What has failed in this pass. An outage or a bad segment is one failure, however many streams meet it. */
+  /** The causes of failure in this pass. An outage or a bad segment is reported once, however many streams meet it. */
   readonly #causes = new Set<unknown>();
   readonly #configChanges: () => Promise<ConfigChanges>;
-  /** Since the pass before this one. */
+  /** The streams whose config has changed since the previous pass. */
   #reconfigured: ConfigChanges['changed'] = 'all';
-  /** The `trimRuns` that has not started yet: further requests join it. */
+  /** The call of `trimRuns` that is queued and has not started yet. Further calls share it. */
   #requested: Promise<void> | undefined;
 
-  /** `overfull` is as in `CompactedSizeTrims`. */
+  /** Retention keeps in `overfull` the ids of the streams that need key compaction to get within `maxBytes`. */
   constructor(parts: RetentionParts, overfull: Set<number> = new Set()) {
     this.#parts = parts;
     this.#clock = parts.clock;
@@ -82,8 +85,9 @@ export class Retention {
   }
 
   /**
-   * Trims inside the runs of the streams whose turn it is, or of `all`, and deletes the emptied streams. With
-   * `onlyCompacted`, it reads no other compacted stream for its size.
+   * Trims inside runs by age and then by size, and deletes the emptied streams. With `all`, it checks the ages even of
+   * streams that were checked recently. If `onlyCompacted` is given, the size of other compacted streams is not
+   * checked.
    */
   async pass(all: boolean, onlyCompacted?: ReadonlySet<number>, signal?: AbortSignal): Promise<unknown> {
     this.#causes.clear();
@@ -93,13 +97,14 @@ export class Retention {
   }
 
   /**
-   * The time by which the records of the `due` streams are judged. It is the earlier of the coordinator's and this
-   * process's, so a clock that is ahead expires nothing early. After a jump it is `-Infinity`, and nothing is old.
+   * Returns the time against which the ages of the `due` streams' records are measured. It is the earlier of the
+   * coordinator's time and this process's, so one clock that is ahead expires nothing early. For ten minutes after the
+   * process's clock has jumped, it is `-Infinity`, so nothing counts as old. `retention.maxBytes` still applies then.
    */
   async #now(due: readonly number[]): Promise<number> {
     const { coordinator, clockTrust } = this.#parts;
     const now = due.length === 0 ? -Infinity : Math.min(await coordinator.coordinatorTime(), this.#clock.now());
-    // Also when nothing is due: a jump counts from the look that notices it.
+    // The clock is checked even when nothing is due, because the ten minutes start only when a check notices the jump.
     return clockTrust.check() ? now : -Infinity;
   }
 
@@ -169,7 +174,11 @@ export class Retention {
     return undefined;
   }
 
-  /** A coordinator whose time is ahead takes a run from the future for a young one, and names no stream behind it. */
+  /**
+   * Returns the ids of the streams that may have expired records. The coordinator normally selects them. If its clock
+   * is ahead, it mistakes a run with future timestamps for a recent one, and overlooks expired records after that run.
+   * In that case, every stream with a `maxAge` is returned.
+   */
   async #expiring(): Promise<number[]> {
     const { coordinator } = this.#parts;
     const lead = (await coordinator.coordinatorTime()) - this.#clock.now();
@@ -178,7 +187,10 @@ export class Retention {
     return configured.flatMap(({ streamId, config }) => (config.retention.maxAge === undefined ? [] : [streamId]));
   }
 
-  /** A rest also ends with the run that was trimmed, and with a new config, which may have a shorter period. */
+  /**
+   * Ends the rests whose time is over. A stream's rest also ends once the coordinator no longer lists it as expiring,
+   * and when its config changes, because the new config may ask for more frequent checks.
+   */
   async #endRests(expiring: readonly number[], monotonic: number): Promise<void> {
     const { changed } = await this.#configChanges();
     this.#reconfigured = changed;
@@ -198,7 +210,8 @@ export class Retention {
       const cutoff = now - (config.retention.maxAge ?? Infinity);
       let young: StoredPrefix | undefined;
       let start: RetainedFrom | undefined;
-      // A trim up to a corrupt chunk would make a rewrite due that cannot succeed, and `compact` would reject.
+      // The trim is made only if the whole search succeeds. A trim up to a corrupt chunk would make compaction try to
+      // rewrite that segment, which must fail, and `compact()` would reject.
       for await (const prefix of expiredPrefixes(this.#parts, streamId, cutoff, now, (held) => (young = held)))
         start = prefix;
       trimTo(start);
@@ -206,7 +219,10 @@ export class Retention {
     });
   }
 
-  /** Returns the streams that need no other try: one unreadable segment must not stop the others. */
+  /**
+   * Calls `look` for each stream, and makes the trims that it asks for. Errors are reported instead of thrown, so that
+   * one unreadable segment does not stop the other streams. Returns the streams that need no second try.
+   */
   async #trim(
     streams: readonly StreamDescription[],
     look: (stream: StreamDescription, trimTo: (start: RetainedFrom | undefined) => void) => Promise<void>,
@@ -229,7 +245,7 @@ export class Retention {
     return [...finished];
   }
 
-  /** A stream that was deleted meanwhile, or an object that was replaced, is no failure. */
+  /** Reports an error, unless it only means that the stream was deleted or the object was replaced in the meantime. */
   async #report(error: unknown): Promise<void> {
     if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return;
     const key = culpritOf(error);
@@ -241,7 +257,10 @@ export class Retention {
   }
 }
 
-/** Each look may read a chunk and write to the coordinator, so expired records wait for a part of their time. */
+/**
+ * Returns how long a stream rests between two checks of its records' ages. Each check may read a chunk and write to the
+ * coordinator, so expired records may stay for a fraction of `maxAge` or of the deletion deadline.
+ */
 function periodOf({ retention, deletionDeadline = Infinity }: StreamConfig): number {
   return Math.min((retention.maxAge ?? Infinity) / 8, deletionDeadline / 4);
 }

@@ -1,6 +1,6 @@
 /**
- * Finds where `retention.maxBytes` trims a run. Removing whole runs is not enough, for merges join a slow stream's
- * oldest records to its newest, and one flush can be larger than the limit.
+ * Finds the offset inside a run at which `retention.maxBytes` trims a stream. Removing whole runs is not enough,
+ * because merges join a slow stream's oldest records to its newest, and one flush can be larger than the limit.
  */
 import { inSlices, Slicer, visit } from '../../base/slices.ts';
 import { textBytes } from '../../base/write-text.ts';
@@ -15,15 +15,21 @@ const STREAM_WORK = 0.5;
 export const RUN_WORK = 1;
 export const BATCH_WORK = 40;
 
-/** What reading a run has shown. It holds while the stream starts at `offset` of that object. */
+/** The result of reading a stream's oldest run. It stays valid while the stream starts at `offset` in that object. */
 interface Trim extends RetainedFrom {
-  /** What the coordinator counts beyond the records behind the first readable one. */
+  /**
+   * The part of the coordinator's size of the stream that does not count against the limit. It consists of records that
+   * are already removed, and the oldest record that is kept, which cannot be divided.
+   */
   readonly sparedBytes: number;
 }
 
 export class SizeTrims {
   readonly #source: RecordSource;
-  /** By stream id. The coordinator may name a stream until its run is rewritten, but it is not read again for that. */
+  /**
+   * The last result for each stream id. The coordinator may list a trimmed stream as oversized until its run is
+   * rewritten, and this result saves reading the run again.
+   */
   #trims = new Map<number, Trim>();
   readonly #slicer = new Slicer();
 
@@ -31,7 +37,7 @@ export class SizeTrims {
     this.#source = source;
   }
 
-  /** The streams to call `find` for. */
+  /** Returns the streams that are too far above their limit. The caller calls `find` for each. */
   async due(): Promise<OversizedStream[]> {
     const due: OversizedStream[] = [];
     const trims = new Map<number, Trim>();
@@ -47,7 +53,10 @@ export class SizeTrims {
     return due;
   }
 
-  /** The last record of the oldest run from which on the stream holds `maxBytes`; `undefined` if it starts there. */
+  /**
+   * Finds the highest offset in the oldest run from which the stream still holds `maxBytes`. Returns `undefined` if the
+   * stream already starts there, or has changed since `due` listed it.
+   */
   async find(stream: OversizedStream, { retention }: StreamConfig): Promise<RetainedFrom | undefined> {
     const { streamId, maxBytes, objectKey, firstOffset } = stream;
     if (maxBytes !== retention.maxBytes) return undefined;
@@ -59,9 +68,9 @@ export class SizeTrims {
       await this.#slicer.spend(RUN_WORK);
       countedBytes += run.userBytes;
       if (oldest === undefined) oldest = run.records > 0 ? found : undefined;
-      // A merge came in between, so records would count twice.
+      // Runs overlap only if a merge was committed during this loop. Their records would then count twice.
       else if (run.firstOffset < from) return undefined;
-      // How much is left of a truncated run is not known.
+      // A truncated run is not counted, because its metadata does not say how many of its bytes are left.
       else if (run.endOffset === run.nextOffset) laterBytes += run.userBytes;
     }
     if (oldest?.run.objectKey !== objectKey) return undefined;
@@ -71,7 +80,10 @@ export class SizeTrims {
     return offset > firstOffset ? trim : undefined;
   }
 
-  /** Reads backwards until it has `bytes` and a record. Returns the record's offset, and the bytes behind it. */
+  /**
+   * Reads the run backwards until the records add up to `bytes`. Returns the offset of the record that reaches that
+   * sum, if any does, and the size of the records after it.
+   */
   async #suffix(run: FoundRun, from: number, bytes: number): Promise<{ offset?: number; behindBytes: number }> {
     let behindBytes = 0;
     for await (const batch of this.#source.segments.scan(run, from, { reverse: true, memory: new BatchMemory() })) {

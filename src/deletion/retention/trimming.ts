@@ -1,6 +1,8 @@
 /**
- * Moves log starts: by retention and by hand. Retention leaves out streams that are being truncated, for it must never
- * pass the offset where a truncation in the ring lets its stream go on: the flush could not commit that any more.
+ * Puts in order everything that moves a log start: the trims of retention, and the user's trims and truncations.
+ *
+ * Retention skips a stream whose truncation has not been flushed yet. If it trimmed past the offset at which the
+ * truncated stream continues, the coordinator would refuse the commit of that flush.
  */
 import { Slicer } from '../../base/slices.ts';
 import { Turns } from '../../base/turns.ts';
@@ -14,16 +16,15 @@ import { unlessGone } from '../../coordinator/unless-gone.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { Trim } from './retained.ts';
 
-/** The commit of so many trims fits in the room that the manifest has on a disk that is almost full. */
+/** A group has at most this many trims, so that their commit fits into the manifest even on an almost full disk. */
 const GROUP_MAX = 256;
-/** What one stream's trim counts towards a slice. */
 const TRIM_WORK = 16;
 
 export interface TrimmingHost {
   readonly coordinator: RunCoordinator & RetentionCoordinator;
   /** Whether the stream has a truncation in the ring that is in no segment yet. */
   readonly hasTruncations: (streamId: number) => boolean;
-  /** The log of the stream starts at `firstOffset` now, and not before unless `moved`. */
+  /** Tells the store that the stream starts at `firstOffset`. `moved` is false if it already started there. */
   readonly trimmed: (streamId: number, firstOffset: number, moved: boolean) => Promise<void>;
 }
 
@@ -32,24 +33,27 @@ export class Trimming {
   readonly #turns = new TrimTurns();
   /** Streams with a truncation under way, which may not be in the ring yet. */
   readonly #truncating = new Set<number>();
-  /** Streams that were trimmed ahead of a flush. */
+  /** Streams whose trim awaits a flush, because it covered unflushed records or followed an unflushed truncation. */
   readonly #unflushed = new Set<number>();
 
   constructor(host: TrimmingHost) {
     this.#host = host;
   }
 
-  /** Whether no log start is being moved, so that the host has been told of every move. */
+  /** Whether no trim is running or queued. If so, `trimmed` has been called for every move of a log start. */
   get isSettled(): boolean {
     return this.#turns.isIdle;
   }
 
-  /** Runs `work` after the trims and truncations under way, while no log start moves. */
+  /** Runs `work` after the trims and truncations that are under way. No log start moves while it runs. */
   exclusively<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.afterCalls(work);
   }
 
-  /** Runs `move`, which raises the log start of the stream, in its turn. Only that stream waits for `ready`. */
+  /**
+   * Runs `move`, which raises the stream's log start, after the stream's earlier trims and truncations and after
+   * `ready` resolves. Other streams do not wait for `ready`.
+   */
   trim(streamId: number, move: () => Promise<Trimmed>, ready?: Promise<unknown>): Promise<void> {
     const { coordinator, hasTruncations, trimmed } = this.#host;
     return this.#turns.inLine(streamId, async () => {
@@ -65,7 +69,8 @@ export class Trimming {
   }
 
   /**
-   * Runs `append` while the stream's log start stays. It may wait for room in the ring, and holds up no other stream.
+   * Runs `append`, which writes a truncation to the ring, and keeps the stream's log start fixed until it ends.
+   * `append` may wait for room in the ring without delaying other streams.
    */
   truncate(streamId: number, append: () => Promise<void>): Promise<void> {
     return this.#turns.inLine(streamId, async () => {
@@ -74,7 +79,7 @@ export class Trimming {
     });
   }
 
-  /** For the commit of a truncation, which it shares with other streams. */
+  /** Runs the `commit` of a truncation in a group with those of other streams, so that they share a sync. */
   together<T>(commit: () => Promise<T>): Promise<T> {
     return this.#turns.together(commit);
   }
@@ -83,10 +88,15 @@ export class Trimming {
     return this.#truncating.has(streamId) || this.#host.hasTruncations(streamId);
   }
 
+  /** Runs `work` while nothing else in this process moves a log start. Retention makes its trims this way. */
   alone<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.alone(work);
   }
 
+  /**
+   * Makes a trim of retention, and must be called within `alone`. Returns false if the stream is being truncated, has
+   * been deleted, or has changed since the trim was computed.
+   */
   async trimUnlessChanged({ stream: { streamId, config }, offset, epoch }: Trim): Promise<boolean> {
     if (this.#isTruncated(streamId)) return false;
     try {
@@ -100,7 +110,10 @@ export class Trimming {
     }
   }
 
-  /** Repeats `trimmed` for the trims that a flush has completed: their runs may now be held for tracking alone. */
+  /**
+   * Calls `trimmed` again for each trim whose flush has now been committed, and must be called within `alone`. The
+   * flush may have written trimmed runs that are kept only for their tracking, and the call lets the store free them.
+   */
   async finishTrims(): Promise<void> {
     const { coordinator, trimmed } = this.#host;
     const slicer = new Slicer();
@@ -123,18 +136,18 @@ interface Group {
 /** Decides when a log start may move. Calls on one stream keep their order, and different streams go in groups. */
 class TrimTurns {
   readonly #turns = new Turns();
-  /** The end of the last call of each stream that has one under way. */
+  /** For each stream with a call under way, a promise that resolves when its last call has ended. */
   readonly #lines = new Map<number, Promise<void>>();
   readonly #calls = new Turns();
   /** The group that has not started yet. */
   #open: Group | undefined;
 
-  /** Whether no turn runs or waits. */
+  /** Whether no group, and no work passed to `alone`, is running or queued. */
   get isIdle(): boolean {
     return this.#turns.isIdle;
   }
 
-  /** Runs `work` after the earlier calls of the stream: at once if there are none. */
+  /** Runs `work` after the stream's earlier calls, or at once if there are none. */
   inLine(streamId: number, work: () => Promise<void>): Promise<void> {
     const call = this.#lines.get(streamId)?.then(work) ?? work();
     const leave = (): void => {
@@ -146,7 +159,10 @@ class TrimTurns {
     return call;
   }
 
-  /** Runs `work` in one turn with others that wait, so that they share commits. It must not wait for a flush. */
+  /**
+   * Runs `work` concurrently with the rest of the next group, so that they share commits. `work` must not wait for a
+   * flush, because it would delay all later groups.
+   */
   together<T>(work: () => Promise<T>): Promise<T> {
     const group = (this.#open ??= this.#newGroup());
     const member = group.started.then(work);
@@ -154,12 +170,14 @@ class TrimTurns {
     return member;
   }
 
-  /** Runs `work` between two groups. */
+  /** Runs `work` between two groups, while nothing else in this process moves a log start. */
   alone<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.take(work);
   }
 
-  /** As `alone`, once the calls made so far have ended. Later calls do not wait for those. */
+  /**
+   * Waits for all calls of `inLine` made so far, and then runs `work` with `alone`. It delays no call while it waits.
+   */
   afterCalls<T>(work: () => Promise<T>): Promise<T> {
     return this.#calls.isIdle ? this.alone(work) : this.#calls.settled().then(() => this.alone(work));
   }
@@ -171,7 +189,7 @@ class TrimTurns {
     });
     void this.#turns.take(async () => {
       await Promise.allSettled(members);
-      // A group that wrote nothing has not let the event loop run.
+      // A group that wrote nothing never let the event loop run, so its work is counted and may cause a pause here.
       await new Slicer().spend(members.length * TRIM_WORK);
     });
     return { started, members };

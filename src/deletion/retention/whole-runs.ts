@@ -1,21 +1,23 @@
-/** Removes the oldest runs that retention no longer keeps. Their metadata tells, so no segment is read. */
+/**
+ * Removes the oldest runs that retention no longer keeps. Their metadata is enough to decide, so no segment is read.
+ */
 import { Slicer } from '../../base/slices.ts';
 import type { FoundRuns, RunCoordinator } from '../../coordinator/coordinator.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { isEarly } from '../../base/early-time.ts';
 import type { Trim } from './retained.ts';
 
-/** Of one request. The trims that follow from it share a sync. */
+/** One request to the coordinator asks for at most this many runs. The resulting trims share a sync. */
 const RUNS_AT_ONCE = 4_096;
-/** Of each stream, at the first look. A stream that loses them all gets a longer one. */
+/** The first request asks for this many runs of each stream. If a stream loses them all, the next asks for more. */
 const FIRST_LOOK_RUNS = 8;
-/** What one stream counts towards a slice, besides its runs. */
+/** The work for one stream, in addition to that for its runs. */
 const TRIM_WORK = 16;
 
-/** The first offset that a stream of `userBytes` keeps, as far as its oldest `runs` tell. Pure. */
+/** Returns the first offset that a stream of `userBytes` keeps, judging only by its oldest runs in `front`. Pure. */
 export function firstKept(front: FoundRuns, userBytes: number, config: StreamConfig, now: number): number {
   const { maxAge = Infinity } = config.retention;
-  // The limit of a compacted stream counts what key compaction would leave, which takes a read.
+  // The limit of a compacted stream counts only what key compaction would leave, which metadata does not tell.
   const maxBytes = config.cleanup === 'compact' ? Infinity : (config.retention.maxBytes ?? Infinity);
   let offset = front.firstOffset;
   if (maxAge === Infinity && maxBytes === Infinity) return offset;
@@ -23,7 +25,8 @@ export function firstKept(front: FoundRuns, userBytes: number, config: StreamCon
   for (const run of front.runs) {
     restBytes -= run.userBytes;
     const isExpired = run.records > 0 && run.lastTimestamp < now - maxAge && !isEarly(run.firstTimestamp, now);
-    // Age takes the newest run too: nothing may ever follow it. Bytes do not, or a tiny limit would keep nothing.
+    // `maxAge` may remove the newest run, because no later run may ever come. `maxBytes` never removes it, because a
+    // tiny limit would then keep nothing.
     const isExcess = run.endOffset < front.nextOffset && (run.records === 0 || restBytes >= maxBytes);
     if (!isExpired && !isExcess) break;
     offset = run.endOffset;
@@ -31,7 +34,7 @@ export function firstKept(front: FoundRuns, userBytes: number, config: StreamCon
   return offset;
 }
 
-/** `trim` answers false for a stream that has to wait for the next pass. */
+/** Calls `trim` for each stream that can lose runs. `trim` returns false if the stream must wait for the next pass. */
 export async function trimWholeRuns(
   coordinator: RunCoordinator,
   streams: readonly StreamDescription[],
@@ -47,7 +50,8 @@ export async function trimWholeRuns(
     const streamIds = group.map(({ streamId }) => streamId);
     const questions = streamIds.map((streamId) => ({ streamId, fromOffset: 0 }));
     const fronts = await coordinator.findManyRuns(questions, { maxRuns, maxBytes: Number.MAX_SAFE_INTEGER });
-    // After the runs: a size from before another process's trim would count bytes that are gone as kept.
+    // The sizes are fetched after the runs. Otherwise a size from before another process's trim would count removed
+    // bytes as kept, and this pass would remove too much.
     const sizes = new Map((await coordinator.streamSizes(streamIds)).map((size) => [size.streamId, size.userBytes]));
     const trims = group.map(async (stream, index) => {
       const front = fronts[index];
@@ -55,11 +59,11 @@ export async function trimWholeRuns(
       const offset = firstKept(front, sizes.get(stream.streamId) ?? 0, stream.config, now);
       if (offset === front.firstOffset) return;
       const mayLoseMore = offset === front.runs.at(-1)?.endOffset && offset < front.nextOffset;
-      // One trim after a longer look will do for both.
+      // If more runs may go, the trim is put off until a larger request has found them, so that one trim removes all.
       if (mayLoseMore && maxRuns < RUNS_AT_ONCE) unfinished.push(stream);
       else if ((await trim({ stream, offset, epoch: front.epoch })) && mayLoseMore) unfinished.push(stream);
     });
-    // The caller's turn lasts until all have ended, also when one fails.
+    // The caller keeps other trims out only until this function ends. So it waits for all its trims, even if one fails.
     await Promise.allSettled(trims);
     await Promise.all(trims);
     await slicer.spend(group.length * (TRIM_WORK + maxRuns));

@@ -1,6 +1,11 @@
 /**
- * Retention and compaction see only segments, and under `wal.flushInterval: 'auto'` a slot of many streams waits for
- * minutes. This ends the wait when they need its records. `docs/internals/decisions/flush.md` has the reasons.
+ * Flushes a slot early when retention or compaction needs its records. Both see only segments, and under
+ * `wal.flushInterval: 'auto'` a slot with many streams waits minutes for its flush. The price is that one such stream
+ * with steady appends brings its whole lane back to a flush every 10 s.
+ *
+ * Two designs were rejected. Trimming unflushed records would take a manifest entry for each stream, and a second
+ * implementation of every limit. Shortening the interval by the store's shortest limit would let an idle stream decide,
+ * and would miss records with old timestamps.
  */
 import { AUTO_INTERVAL_MIN, type FlushInterval, flushIntervalFor } from '../../append/seal-rule.ts';
 import type { Background, Task } from '../../base/background.ts';
@@ -15,14 +20,18 @@ import { FRAME_FIELD } from '../../record/frame-format.ts';
 import { frameTimestamps, readFrameHeader } from '../../record/frame-reader.ts';
 import { FLUSH_PATIENCE } from './wal-erasure.ts';
 
-/** Work that is due later finds merged runs, whenever they were flushed. */
+/**
+ * Only work that is due within this time causes a flush. Frequent flushes make short runs, which can expire on time
+ * without being read. For later work they gain nothing, because merges will have joined the runs by then.
+ */
 const SOON: number = 30 * 60_000;
 
 /** The unflushed records of a lane. */
 export interface WaitingLane {
+  /** The index of each stream's unflushed frames. */
   readonly memtable: Memtable;
   readonly durableEnd: number;
-  /** As `Sealer.ask`. */
+  /** Asks the lane to seal its open slot. The lane waits until no earlier flush is pending. */
   seal(reason: FlushReason): void;
 }
 
@@ -50,7 +59,7 @@ export class DueFlushes {
     });
   }
 
-  /** Before `compact()`. With `force`, all records are due. */
+  /** Runs before `compact()`, and flushes all lanes if any has records that are due. With `force`, all are due. */
   async catchUp(force: boolean): Promise<void> {
     const due = await Promise.all(this.#waiting().map(async (lane) => force || this.#isDue(lane)));
     if (this.task.signal.aborted || !due.includes(true)) return;
@@ -59,7 +68,7 @@ export class DueFlushes {
     await finishesWithin(flushed, FLUSH_PATIENCE, this.#host.background.timers);
   }
 
-  /** The lanes whose streams lengthen the interval. */
+  /** Returns the lanes that have so many unflushed streams that their flush interval is longer than the minimum. */
   #waiting(): WaitingLane[] {
     const intervalOf = (streams: number): number => flushIntervalFor(this.#host.flushInterval, streams);
     return this.#host.lanes().filter(({ memtable }) => intervalOf(memtable.streamCount) > intervalOf(0));
@@ -67,7 +76,7 @@ export class DueFlushes {
 
   async #isDue(lane: WaitingLane): Promise<boolean> {
     const { manifest, background } = this.#host;
-    // Until its flush, a truncation frees nothing and keeps retention from its stream.
+    // Until a truncation is flushed, it frees no space, and retention has to skip its stream.
     if (lane.memtable.hasTruncations()) return true;
     const now = background.clock.now();
     return manifest.someConfigured(lane.memtable.streamIds(), (stream) => this.#needsFlush(lane, stream, now));
@@ -79,18 +88,23 @@ export class DueFlushes {
     const isKeyed = cleanup === 'compact';
     if (Math.min(maxAge, deletionDeadline) <= SOON || (isKeyed && this.#compactsSoon)) return true;
     if (isKeyed && (stream.config.keyCompaction?.maxLag ?? Infinity) <= SOON) return true;
-    // Both count from timestamps, which the caller may have given.
+    // Expiry, and the deadline for erasing a replaced value, count from timestamps. The application may have supplied
+    // old ones, so the records can be due soon even under a long limit.
     const life = Math.min(maxAge, isKeyed ? deletionDeadline : Infinity);
     if (life < Infinity && oldestTimestamp(lane, stream, isKeyed && deletionDeadline < Infinity) + life <= now + SOON)
       return true;
     if (maxBytes === undefined) return false;
     const bytes = unflushedBytes(lane, stream);
-    // The run of a flush goes only as a whole, so the stream will exceed its limit by that much.
+    // A large unflushed part is flushed too. It becomes one run, and retention removes whole runs until the stream is
+    // far above its limit. So the stream would exceed its limit by the size of that run.
     return stream.userBytes + bytes > maxBytes || bytes > (TRIM_ABOVE - 1) * maxBytes;
   }
 }
 
-/** No record expires before those in front of it, so the first frame will do. Any may replace a key: `ofAll`. */
+/**
+ * Returns the oldest timestamp that matters among the stream's unflushed frames. For expiry that is the first frame's,
+ * because records expire in order. With `ofAll`, every frame counts, because any record may replace a key's value.
+ */
 function oldestTimestamp(
   { memtable, durableEnd }: WaitingLane,
   { streamId }: ConfiguredStream,

@@ -1,6 +1,7 @@
 /**
- * Decides when the WAL is flushed and erased for deletion deadlines. Streams share the WAL, so the shortest deadline
- * applies to all of it: a record waits at most a quarter of it for its flush, and another quarter for its erasure.
+ * Decides when the WAL is flushed and erased for deletion deadlines. Flushed records stay in a slot's WAL file until
+ * the slot is reused, so *erasure* overwrites them with zeros. Streams share the WAL, so the shortest deadline applies
+ * to all of it. A record waits at most a quarter of that deadline for its flush, and another quarter for its erasure.
  */
 import { type FlushInterval, flushIntervalFor } from '../../append/seal-rule.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -20,13 +21,13 @@ const ERASURE_WAIT_MAX = 30_000;
 /** How long `catchUp` waits for a flush, which an outage or a busy producer may hold up. */
 export const FLUSH_PATIENCE = 5_000;
 
-/** What opening found. */
+/** What the store found as it opened. */
 export interface ErasureStart {
   /** The shortest deadline of any stream. */
   readonly deadline: number | undefined;
-  /** The WAL may hold records of a deadline that no stream has any more. */
+  /** Whether the WAL must be erased even if no stream has a deadline now, because a stream may have had one. */
   readonly isOwed: boolean;
-  /** Every lane had a shutdown marker, so no sync has failed. */
+  /** Whether the previous writer closed every lane cleanly, which proves that no sync of the WAL failed. */
   readonly wasClean: boolean;
   readonly flushed: readonly FlushedSlot[];
 }
@@ -40,12 +41,12 @@ export interface ErasureHost {
   /** All lanes that have files. */
   lanes(): readonly { readonly lane: number; readonly geometry: RingGeometry }[];
   failure(): MillraceError | undefined;
-  /** An erasure in the background has failed, and will be repeated. */
+  /** Reports that an erasure in the background has failed. It will be repeated. */
   failed(error: unknown): void;
-  /** Makes the slot generations of all lanes due, without waiting. */
+  /** Asks all lanes to seal their open slots, and does not wait for the flushes. */
   seal(): void;
   flushAll(): Promise<void>;
-  /** Resolves when the slot generations that have ended are flushed. */
+  /** Resolves when all slots that are already sealed have been flushed. */
   drain(): Promise<void>;
 }
 
@@ -53,13 +54,19 @@ export class WalErasure {
   readonly #host: ErasureHost;
   readonly #flushed: Map<number, LaneStart>;
   readonly #turns = new Turns();
-  /** Never grows: a deadline still holds for what was removed before its stream was deleted or reconfigured. */
+  /**
+   * The longest wait for a flush or an erasure, in milliseconds. It never grows, because a deadline still applies to
+   * records that were removed before their stream was deleted or reconfigured.
+   */
   #wait = Infinity;
   #isDue = false;
-  /** Recovered slot generations await their flush, and are then erased even without a deadline. */
+  /** True until the records recovered at open are flushed. They are then erased even if no stream has a deadline. */
   #isOwed = false;
   #stopped = false;
-  /** Until the first erasure is complete. */
+  /**
+   * Whether erasure also overwrites bytes that already read as zeros. After a crash, the first erasure must: a failed
+   * sync may have left those zeros only in the page cache.
+   */
   #rewrites: boolean;
   #cancelErasure: (() => void) | undefined;
   #cancelSealing: (() => void) | undefined;
@@ -72,12 +79,12 @@ export class WalErasure {
     if (isOwed || deadline !== undefined) this.#eraseRecovered();
   }
 
-  /** Whether flushed blocks await their erasure. */
+  /** Whether the WAL may hold flushed records that are waiting to be erased. */
   get isDue(): boolean {
     return this.#isDue;
   }
 
-  /** A stream has this deadline. */
+  /** Takes note of a stream's deletion deadline. If that shortens the wait, an erasure starts at once. */
   noteDeadline(deadline: number | undefined): void {
     const wait = Math.max(WAIT_MIN, Math.floor((deadline ?? Infinity) * DEADLINE_SHARE));
     if (wait >= this.#wait || this.#stopped) return;
@@ -90,7 +97,7 @@ export class WalErasure {
     this.#eraseInBackground();
   }
 
-  /** The flush of a slot generation is committed. */
+  /** Called when the flush of a slot generation is committed. Its records may be erased from then on. */
   committed(lane: number, { slotSequence, lastBlock }: SealedSlot): void {
     this.#flushed.set(lane, { slotSequence, blockSequence: lastBlock });
     if (this.#wait === Infinity && !this.#isOwed) return;
@@ -108,7 +115,7 @@ export class WalErasure {
     await this.#erase();
   }
 
-  /** The last erasure, before the WAL worker stops. */
+  /** Runs the last erasure. The writer calls this before it stops the WAL's thread. */
   async close(): Promise<void> {
     const erased = this.#erase();
     this.#stopped = true;
@@ -117,7 +124,7 @@ export class WalErasure {
     await erased;
   }
 
-  /** Records of an earlier opening may be overdue: erases now, and again when the recovered ones are flushed. */
+  /** Erases now, and again once the recovered records are flushed, because the previous writer's may be overdue. */
   #eraseRecovered(): void {
     const ended = (): void => {
       this.#isOwed = false;
@@ -140,7 +147,8 @@ export class WalErasure {
     this.#cancelErasure?.();
     this.#cancelErasure = undefined;
     this.#erase().catch((error: unknown) => {
-      // A failed write has stopped the writer, which reports it. Only a shortage of descriptors passes.
+      // A failed write stops the writer, which reports it. If the writer still runs, the cause was a temporary shortage
+      // of file descriptors, so the erasure is tried again.
       if (this.#host.failure() !== undefined) return;
       this.#host.failed(error);
       this.#eraseLater();
@@ -174,7 +182,10 @@ export class WalErasure {
   }
 }
 
-/** A writer may stop for reasons that leave the slot files writable. A disk that has failed is left alone. */
+/**
+ * Whether the WAL's files may still be written. That holds after a full disk or an outage has stopped the writer. After
+ * any other failure, erasure leaves the disk alone.
+ */
 function isDiskSound(failure: MillraceError | undefined): boolean {
   const code = failure?.code;
   return code === undefined || code === 'ERR_MILLRACE_DISK_FULL' || code === 'ERR_MILLRACE_UNAVAILABLE';
