@@ -60,7 +60,7 @@ export interface OrphanSearch {
   readonly coordinator: ObjectCoordinator & StatusCoordinator;
   readonly objects: ObjectStore;
   readonly storeId: Uint8Array;
-  /** A clock that has run since the store opened, and ignores jumps of the wall clock. */
+  /** A clock that has run since the store opened, and ignores forward jumps of the wall clock. */
   readonly time: SteadyTime;
   /** Recognises the objects that record which store owns the location. The search skips them. */
   readonly isOwnershipKey: (key: string) => boolean;
