@@ -7,7 +7,7 @@ import type { RunSnapshotRow, SnapshotRow, StreamFacts } from '../coordinator/ma
 import { formatObjectKey } from '../coordinator/object-key.ts';
 import { isConfigured } from '../coordinator/select-streams.ts';
 import { isIndexName } from '../record/feed-definition.ts';
-import { isMarker } from '../record/tracking-eviction.ts';
+import { isMarker } from '../record/offset-markers.ts';
 
 /** Of one stream: id, hash of the name, epoch, first and next offset, and hash of settings, metadata and consumers. */
 const FIELDS = 6;

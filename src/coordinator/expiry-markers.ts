@@ -4,28 +4,25 @@
  * and so never had the values that they deleted: on a stream, after those up to its offset; on the index of a feed,
  * after those up to its time. Both are kept like date markers.
  */
-import { crypto } from '../base/built-ins.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
-import { DATE_MARKER_PREFIX } from '../record/tracking-eviction.ts';
+import {
+  decodeMarkers,
+  encodeMarker,
+  hashConsumer,
+  type Marker,
+  type StartMarker,
+  type StoredMarker,
+} from '../record/offset-markers.ts';
 import { type Coordinator, ONE_RUN } from './coordinator.ts';
 import { unlessGone } from './unless-gone.ts';
 
-const EXPIRY = `${DATE_MARKER_PREFIX}x`;
-const START = `${DATE_MARKER_PREFIX}s`;
 /** Of one stream or feed. The oldest go, and their consumers are at worst told once too often. */
 const STARTS_MAX = 1_000;
-
-/** Its reference is a name, a colon and the coordinator's time. */
-export interface Marker {
-  readonly reference: string;
-  readonly offset: number;
-  readonly time: number;
-}
 
 export interface Expiries {
   /** Ascending. A job stores its marker before it commits, so the record at one of them may still be there. */
   readonly offsets: readonly number[];
-  readonly start: Marker | undefined;
+  readonly start: StartMarker | undefined;
 }
 
 /** Leaves out the expiries up to the time `after`. */
@@ -35,8 +32,8 @@ export async function readExpiries(
   { consumer, after = -Infinity }: { readonly consumer?: string; readonly after?: number } = {},
 ): Promise<Expiries> {
   const markers = await markersOf(coordinator, streamId);
-  const offsets = named(markers, EXPIRY).flatMap(({ offset, time }) => (time <= after ? [] : [offset]));
-  const start = consumer === undefined ? undefined : named(markers, startOf(consumer))[0];
+  const offsets = markers.flatMap(({ kind, offset, time }) => (kind !== 'expiry' || time <= after ? [] : [offset]));
+  const start = consumer === undefined ? undefined : startsOf(markers, consumer)[0];
   return { offsets: offsets.sort((left, right) => left - right), start };
 }
 
@@ -54,8 +51,8 @@ export async function markExpiry(
   const found = await find();
   // Truncated since the lease began: the offset may be that of a newer record.
   if (found?.runs[0] === undefined || !inputKeys.has(found.runs[0].objectKey)) return undefined;
-  const mark = async (replaced: readonly Marker[]): Promise<void> =>
-    store(coordinator, streamId, replaced, [`${EXPIRY}${offset}:${await coordinator.coordinatorTime()}`, offset]);
+  const mark = async (replaced: readonly StoredMarker[]): Promise<void> =>
+    store(coordinator, streamId, replaced, { kind: 'expiry', offset, time: await coordinator.coordinatorTime() });
   await mark([]).catch((error: unknown) => {
     if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_UNAVAILABLE') throw error;
   });
@@ -63,8 +60,8 @@ export async function markExpiry(
     if ((await find())?.epoch !== found.epoch) return;
     const markers = await markersOf(coordinator, streamId);
     await mark([
-      ...named(markers, EXPIRY).filter((marker) => marker.offset <= offset),
-      ...named(markers, START).filter((marker) => marker.offset < offset),
+      ...markers.filter((marker) => marker.kind === 'expiry' && marker.offset <= offset),
+      ...markers.filter((marker) => marker.kind === 'start' && marker.offset < offset),
     ]);
   };
 }
@@ -76,16 +73,17 @@ export async function markStart(
   consumer: string,
   offset: number,
 ): Promise<number> {
-  const [name, time] = [startOf(consumer), await coordinator.coordinatorTime()];
-  const starts = named(await markersOf(coordinator, streamId), START).sort((left, right) => right.time - left.time);
-  const others = starts.filter(({ reference }) => !reference.startsWith(name));
-  const replaced = [...named(starts, name), ...others.slice(STARTS_MAX - 1)];
-  await store(coordinator, streamId, replaced, [`${name}:${time}`, offset]).catch(unlessCoded);
+  const consumerHash = hashConsumer(consumer);
+  const time = await coordinator.coordinatorTime();
+  const markers = (await markersOf(coordinator, streamId)).sort((left, right) => right.time - left.time);
+  const others = markers.filter((marker) => marker.kind === 'start' && marker.consumerHash !== consumerHash);
+  const replaced = [...startsOf(markers, consumer), ...others.slice(STARTS_MAX - 1)];
+  await store(coordinator, streamId, replaced, { kind: 'start', offset, time, consumerHash }).catch(unlessCoded);
   return time;
 }
 
 export async function forgetStart(coordinator: Coordinator, streamId: number, consumer: string): Promise<void> {
-  await store(coordinator, streamId, named(await markersOf(coordinator, streamId), startOf(consumer)));
+  await store(coordinator, streamId, startsOf(await markersOf(coordinator, streamId), consumer));
 }
 
 /** For the writes of markers whose refusal must not fail the call that they belong to. */
@@ -93,30 +91,27 @@ export function unlessCoded(error: unknown): void {
   if (!isMillraceError(error)) throw error;
 }
 
-async function markersOf(coordinator: Coordinator, streamId: number): Promise<Marker[]> {
+async function markersOf(coordinator: Coordinator, streamId: number): Promise<StoredMarker[]> {
   const tracked = await unlessGone(coordinator.trackedOffsets(streamId), undefined);
-  return [...(tracked?.offsets ?? [])]
-    .filter(([reference]) => reference.startsWith(DATE_MARKER_PREFIX))
-    .map(([reference, offset]) => ({ reference, offset, time: Number(reference.split(':')[1]) }));
+  return decodeMarkers(tracked?.offsets ?? []).filter(({ kind }) => kind !== 'date');
 }
 
-function named(markers: readonly Marker[], prefix: string): Marker[] {
-  return markers.filter(({ reference }) => reference.startsWith(prefix));
+function startsOf(markers: readonly StoredMarker[], consumer: string): (StartMarker & StoredMarker)[] {
+  const hash = hashConsumer(consumer);
+  return markers.filter((marker) => marker.kind === 'start').filter(({ consumerHash }) => consumerHash === hash);
 }
 
 /** Only a marker that replaces none needs room. */
 async function store(
   coordinator: Coordinator,
   streamId: number,
-  replaced: readonly Marker[],
-  added?: readonly [reference: string, offset: number],
+  replaced: readonly StoredMarker[],
+  added?: Marker,
 ): Promise<void> {
   if (replaced.length === 0 && (added === undefined || !(await coordinator.hasRoomForDates()))) return;
   const changes = new Map<string, number | undefined>(replaced.map(({ reference }) => [reference, undefined]));
-  await coordinator.storeOffsets(streamId, added === undefined ? changes : changes.set(...added));
-}
-
-/** A consumer's own reference may take all the length that one can have. */
-function startOf(consumer: string): string {
-  return START + crypto().createHash('sha256').update(consumer).digest('base64url').slice(0, 22);
+  await coordinator.storeOffsets(
+    streamId,
+    added === undefined ? changes : changes.set(encodeMarker(added), added.offset),
+  );
 }

@@ -1,11 +1,6 @@
 /** Which consumers below the log start are kept, the same for tracking in a log and in a coordinator. */
 import { REFERENCES_MAX } from '../limits/limits.ts';
 
-/** A control character: no user's reference has one. */
-const MARKER_PREFIX = '\u0001';
-/** Of the markers that date records. Only coordinators hold them, in the room that consumers leave. */
-export const DATE_MARKER_PREFIX: string = `${MARKER_PREFIX}@`;
-
 /**
  * Of the publishers that stand for Kafka producers. Each start of a client makes a new one, so a stream with too many
  * publishers forgets these first.
@@ -19,17 +14,8 @@ export function isOvertaken(offset: number, firstOffset: number): boolean {
   return offset + 1 < firstOffset;
 }
 
-/** Whether the entry is no consumer, but a date marker or an eviction marker that an earlier release has stored. */
-export function isMarker(reference: string): boolean {
-  return reference.startsWith(MARKER_PREFIX);
-}
-
 export function isTransientPublisher(reference: string): boolean {
   return reference.startsWith(TRANSIENT_PUBLISHER_PREFIX);
-}
-
-export function isDateMarker(reference: string): boolean {
-  return reference.startsWith(DATE_MARKER_PREFIX);
 }
 
 /** The markers that go: those below the log start, and the lowest of those for which there is no `room`. */

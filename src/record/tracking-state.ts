@@ -3,7 +3,8 @@
  * in the flush and in a reader that loads a snapshot and the deltas behind it.
  */
 import { PUBLISHERS_MAX } from '../limits/limits.ts';
-import { isMarker, isTransientPublisher } from './tracking-eviction.ts';
+import { isMarker } from './offset-markers.ts';
+import { isTransientPublisher } from './tracking-eviction.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from './tracking-format.ts';
 
 export interface LastPublished {

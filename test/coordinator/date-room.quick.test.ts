@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DATE_MARKER_PREFIX } from '../../src/record/tracking-eviction.ts';
+import { encodeMarker } from '../../src/record/offset-markers.ts';
 import { commitRuns, makeStream, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { SimulatedDisk } from '../../src/testing/index.ts';
 import { DIRECTORY, openOver } from './fixture.ts';
@@ -13,7 +13,10 @@ test('date markers count once each, also when loaded from a snapshot, until they
   const streamId = await makeStream(coordinator, 's');
   await commitRuns(coordinator, [sampleRun(streamId, 0, 10)]);
   const roomAfter = async (time: number, offset?: number): Promise<boolean> => {
-    await coordinator.storeOffsets(streamId, new Map([[`${DATE_MARKER_PREFIX}${time}/0`, offset]]));
+    await coordinator.storeOffsets(
+      streamId,
+      new Map([[encodeMarker({ kind: 'date', offset, time, epoch: 0 }), offset]]),
+    );
     return coordinator.hasRoomForDates();
   };
   assert.deepEqual([await roomAfter(1, 1), await roomAfter(1, 2), await roomAfter(2, 3)], [true, true, false]);

@@ -4,7 +4,7 @@ import { test, type TestContext } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { REFERENCES_MAX } from '../../src/limits/limits.ts';
-import { DATE_MARKER_PREFIX, isDateMarker } from '../../src/record/tracking-eviction.ts';
+import { encodeMarker, isTimedMarker } from '../../src/record/offset-markers.ts';
 import { BENCH_START, BENCH_TIMES, type OpenCoordinator } from '../../src/testing/coordinator/bench.ts';
 import { commitRuns, makeStream, reserveKey, sampleBatches, sampleRun } from '../../src/testing/coordinator/samples.ts';
 import { atEnd } from './at-end.ts';
@@ -67,13 +67,15 @@ export function overtakenContract(name: string, open: OpenCoordinator): void {
 }
 
 function dateMarkerContract(name: string, open: OpenCoordinator): void {
-  const markerAt = (offset: number): Record<string, number> => ({ [`${DATE_MARKER_PREFIX}${offset}/0`]: offset });
+  const markerAt = (offset: number): Record<string, number> => ({
+    [encodeMarker({ kind: 'date', offset, time: offset, epoch: 0 })]: offset,
+  });
 
   test(`${name}: date markers yield to consumers, stored alone or in a batch`, async (t) => {
     const { streamId, coordinator, store, kept } = await subjectOf(t, open);
     const dated = async (): Promise<number[]> => {
       const { offsets } = await coordinator().trackedOffsets(streamId);
-      return [...offsets].flatMap(([reference, offset]) => (isDateMarker(reference) ? [offset] : []));
+      return [...offsets].flatMap(([reference, offset]) => (isTimedMarker(reference) ? [offset] : []));
     };
     assert.ok(await coordinator().hasRoomForDates());
     await store({ ...markerAt(7), ...markerAt(8) });

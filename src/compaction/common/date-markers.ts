@@ -13,19 +13,12 @@ import type { Job } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { StreamConfig, StreamDescription } from '../../record/stream-config.ts';
 import { isEarly } from '../../base/early-time.ts';
-import { DATE_MARKER_PREFIX, isDateMarker } from '../../record/tracking-eviction.ts';
+import { type DateMarker, decodeMarkers, encodeMarker } from '../../record/offset-markers.ts';
 
 /** A time further ahead than this tells nothing about age. */
 export const FUTURE_MAX: number = 24 * 3_600_000;
 /** Into how many periods `maxAge` is divided, each with one marker at most. A deletion deadline asks for more. */
 const PERIODS = { least: 32, most: 1024 };
-
-export interface DateMarker {
-  readonly time: number;
-  /** A truncation gives the offsets to other records. */
-  readonly epoch: number;
-  readonly offset: number;
-}
 
 type DatedStream = Pick<StreamDescription, 'streamId' | 'config'>;
 
@@ -98,11 +91,7 @@ export class DateMarkers {
 
   async read(streamId: number): Promise<DateMarker[]> {
     const { offsets } = await this.#coordinator.trackedOffsets(streamId);
-    return [...offsets].flatMap(([reference, offset]) => {
-      if (!isDateMarker(reference)) return [];
-      const [time = NaN, epoch = NaN] = reference.slice(DATE_MARKER_PREFIX.length).split('/').map(Number);
-      return [{ time, epoch, offset }];
-    });
+    return decodeMarkers(offsets).filter((marker) => marker.kind === 'date');
   }
 
   /** A refusal, as on a full disk or for a deleted stream, must not stop the job: the records then age from its end. */
@@ -122,7 +111,7 @@ export class DateMarkers {
     const markers: DateMarker[] = [];
     for (const { objectKey, endOffset } of runs) {
       const time = Math.ceil(await this.committedAt(objectKey));
-      if (time < Infinity) markers.push({ time, epoch, offset: endOffset - 1 });
+      if (time < Infinity) markers.push({ kind: 'date', time, epoch, offset: endOffset - 1 });
     }
     await this.#add({ streamId, config }, epoch, markers, now);
   }
@@ -132,19 +121,15 @@ export class DateMarkers {
     if (storedEnd(await this.read(stream.streamId), epoch, clock.now() + FUTURE_MAX) >= endOffset) return;
     const { nextOffset } = await this.#coordinator.streamTotals(stream.streamId);
     const now = clock.now();
-    await this.#add(stream, epoch, [{ time: Math.ceil(now), epoch, offset: nextOffset - 1 }], now);
+    await this.#add(stream, epoch, [{ kind: 'date', time: Math.ceil(now), epoch, offset: nextOffset - 1 }], now);
   }
 
   async #add({ streamId, config }: DatedStream, epoch: number, added: DateMarker[], now: number): Promise<void> {
     const stored = (await this.read(streamId)).filter((marker) => marker.epoch <= epoch);
     const kept = thinOut([...stored.filter((marker) => marker.epoch === epoch), ...added], config, now);
     const changes = new Map<string, number | undefined>();
-    for (const marker of stored) if (!kept.includes(marker)) changes.set(referenceOf(marker), undefined);
-    for (const marker of kept) if (!stored.includes(marker)) changes.set(referenceOf(marker), marker.offset);
+    for (const marker of stored) if (!kept.includes(marker)) changes.set(encodeMarker(marker), undefined);
+    for (const marker of kept) if (!stored.includes(marker)) changes.set(encodeMarker(marker), marker.offset);
     if (changes.size > 0) await this.#coordinator.storeOffsets(streamId, changes);
   }
-}
-
-function referenceOf({ time, epoch }: DateMarker): string {
-  return `${DATE_MARKER_PREFIX}${time}/${epoch}`;
 }

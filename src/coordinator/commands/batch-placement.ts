@@ -2,7 +2,7 @@
 import { mapped, type Sliced, visit } from '../../base/slices.ts';
 import { invalid } from '../../errors/argument-checks.ts';
 import { REFERENCES_MAX } from '../../limits/limits.ts';
-import { isDateMarker } from '../../record/tracking-eviction.ts';
+import { isTimedMarker } from '../../record/offset-markers.ts';
 import { type BatchAnswer, type BatchPart, type BatchRefusal, REFUSAL_REASONS } from '../batches.ts';
 import type { CommitRun, RunAnswer } from '../coordinator.ts';
 import type { StateEvent } from '../state/event.ts';
@@ -26,7 +26,7 @@ class StagedConsumers {
   constructor(stream: StreamRow) {
     this.#stream = stream;
     for (const [reference, offset] of stream.consumers) {
-      if (offset >= stream.firstOffset && !isDateMarker(reference)) this.#count += 1;
+      if (offset >= stream.firstOffset && !isTimedMarker(reference)) this.#count += 1;
     }
   }
 

@@ -1,7 +1,8 @@
 /** How far consumers have come, in stores whose logs carry no tracking. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { REFERENCES_MAX } from '../../limits/limits.ts';
-import { isMarker, surplusDateMarkers } from '../../record/tracking-eviction.ts';
+import { isMarker } from '../../record/offset-markers.ts';
+import { surplusDateMarkers } from '../../record/tracking-eviction.ts';
 import type { StreamRow } from '../state/rows.ts';
 import type { State } from '../state/state.ts';
 import { checkInteger, checkTrackingReference } from './checks.ts';

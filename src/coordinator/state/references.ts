@@ -1,7 +1,8 @@
 /** Changes to what a stream knows of its consumers and publishers. */
 import { assert } from '../../base/assert.ts';
 import { PUBLISHERS_MAX, REFERENCES_MAX } from '../../limits/limits.ts';
-import { crowdedOut, isDateMarker } from '../../record/tracking-eviction.ts';
+import { isTimedMarker } from '../../record/offset-markers.ts';
+import { crowdedOut } from '../../record/tracking-eviction.ts';
 import type { OffsetsStored, PublishersMarked } from './event.ts';
 import type { StreamRow } from './rows.ts';
 import type { State } from './state.ts';
@@ -33,7 +34,7 @@ export function setLastIds(stream: StreamRow, { marks, forgotten }: PublishersMa
 /** The offsets go to other records, of which the markers say nothing. */
 export function dropTruncatedDates(state: State, stream: StreamRow): void {
   for (const [reference, offset] of stream.consumers) {
-    if (offset >= stream.nextOffset && isDateMarker(reference)) state.setConsumer(stream, reference, undefined);
+    if (offset >= stream.nextOffset && isTimedMarker(reference)) state.setConsumer(stream, reference, undefined);
   }
 }
 
@@ -41,6 +42,6 @@ export function dropTruncatedDates(state: State, stream: StreamRow): void {
 export function dropTrimmedDates(state: State, stream: StreamRow): void {
   if (state.dateMarkers === 0) return;
   for (const [reference, offset] of stream.consumers) {
-    if (offset < stream.firstOffset && isDateMarker(reference)) state.setConsumer(stream, reference, undefined);
+    if (offset < stream.firstOffset && isTimedMarker(reference)) state.setConsumer(stream, reference, undefined);
   }
 }

@@ -7,7 +7,7 @@ import { isHiddenName, isIndexName } from '../../record/feed-definition.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import type { FlushedSlot, ObjectState } from '../coordinator.ts';
 import { formatObjectKey, parseObjectKey } from '../object-key.ts';
-import { isDateMarker } from '../../record/tracking-eviction.ts';
+import { isTimedMarker } from '../../record/offset-markers.ts';
 import { DeadMetadata } from './dead-metadata.ts';
 import { FeedRows } from './feed-rows.ts';
 import { NameIndex } from './name-index.ts';
@@ -133,7 +133,7 @@ export class State {
     if (isConsumerName(stream.name)) this.consumerNames.delete(stream.name);
     this.hidden.delete(stream.streamId);
     this.catalogueBytes -= heapBytesOf(stream.name) + metadataHeapBytes(stream.metadata);
-    for (const reference of stream.consumers.keys()) if (isDateMarker(reference)) this.dateMarkers -= 1;
+    for (const reference of stream.consumers.keys()) if (isTimedMarker(reference)) this.dateMarkers -= 1;
     this.hasErasedStream ||= stream.config.deletionDeadline !== undefined;
     this.deadMetadata.deleted(stream, this.now);
     this.streams.delete(stream);
@@ -145,7 +145,7 @@ export class State {
     const before = consumers.size;
     if (offset === undefined) consumers.delete(reference);
     else consumers.set(reference, offset);
-    if (isDateMarker(reference)) this.dateMarkers += consumers.size - before;
+    if (isTimedMarker(reference)) this.dateMarkers += consumers.size - before;
     else this.revisedAt = this.now;
   }
 

@@ -1,5 +1,6 @@
 /** Finds the expired records of a stream, also inside a run. */
-import { type DateMarker, DateMarkers, FUTURE_MAX, storedEnd } from '../../compaction/common/date-markers.ts';
+import { DateMarkers, FUTURE_MAX, storedEnd } from '../../compaction/common/date-markers.ts';
+import type { DateMarker } from '../../record/offset-markers.ts';
 import { type Coordinator, type FoundRun, ONE_RUN } from '../../coordinator/coordinator.ts';
 import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
