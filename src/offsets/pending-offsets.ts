@@ -83,3 +83,15 @@ export function entryOf(reference: string, offset: number | undefined): Tracking
   if (offset === undefined) return { type: TRACKING_ENTRY.offsetRemoved, reference };
   return { type: TRACKING_ENTRY.offset, reference, offset };
 }
+
+/** Applies the changes to `offsets` in place, and returns that map. A change to `undefined` removes the consumer. */
+export function applyOffsets(
+  offsets: Map<string, number>,
+  changes: Iterable<[string, number | undefined]>,
+): Map<string, number> {
+  for (const [reference, offset] of changes) {
+    if (offset === undefined) offsets.delete(reference);
+    else offsets.set(reference, offset);
+  }
+  return offsets;
+}

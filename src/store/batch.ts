@@ -18,7 +18,7 @@ import { Feed } from '../feeds/feed.ts';
 import { JsonFeed } from '../feeds/json-feed.ts';
 import { jsonInputs } from '../record/json-input.ts';
 import { JsonStream } from '../stream/json-stream.ts';
-import { judgeMove } from '../offsets/store-offset.ts';
+import { judgeMove } from '../offsets/offsets.ts';
 import { Stream } from '../stream/stream.ts';
 
 const APPEND_OPTIONS: ReadonlySet<string> = new Set(['expectedOffset']);

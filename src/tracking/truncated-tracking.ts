@@ -21,6 +21,8 @@ export type TruncationSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
 
 /** Streams whose tracking is read at once: objects may be far away. */
 const STREAMS_AT_ONCE = 16;
+/** The work that `inSlices` counts for looking at one frame. */
+const FRAME_COST = 0.25;
 
 export interface TruncationSources {
   readonly coordinator: RunCoordinator & StatusCoordinator;
@@ -36,10 +38,14 @@ export async function snapshotsOfTruncations(
 ): Promise<TruncationSnapshots> {
   const truncated = new Map<number, RecoveredFrame[]>();
   await inSlices(
-    visit(frames, 0.25, ({ header }) => header.kind === FRAME_KIND.truncation && truncated.set(header.streamId, [])),
+    visit(
+      frames,
+      FRAME_COST,
+      ({ header }) => header.kind === FRAME_KIND.truncation && truncated.set(header.streamId, []),
+    ),
   );
   if (truncated.size > 0)
-    await inSlices(visit(frames, 0.25, (frame) => truncated.get(frame.header.streamId)?.push(frame)));
+    await inSlices(visit(frames, FRAME_COST, (frame) => truncated.get(frame.header.streamId)?.push(frame)));
   const bySlotGeneration = new Map<number, Map<number, TrackingSnapshot>>();
   const streams = [...truncated];
   for (let from = 0; from < streams.length; from += STREAMS_AT_ONCE) {

@@ -1,7 +1,7 @@
 /** Erases the copies of waiting records that a deletion deadline forbids. */
 import type { StreamCoordinator } from '../../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
-import { INDEX_NAME_PREFIX } from '../../record/feed-definition.ts';
+import { isIndexName } from '../../record/feed-definition.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { rangeOf } from '../../stream/stream-range.ts';
 import type { Stream } from '../../stream/stream.ts';
@@ -25,7 +25,7 @@ export async function findErasure(
 ): Promise<(() => Promise<void>) | undefined> {
   const { firstOffset, nextOffset } = await rangeOf(copies);
   if (nextOffset === 0) return undefined;
-  const origins = isFeedIndex(source) ? await originsOf(copies, nextOffset) : [source.streamId];
+  const origins = isIndexName(source.name) ? await originsOf(copies, nextOffset) : [source.streamId];
   let deadline = Infinity;
   // After the range: once somebody has cleared the deadline, later copies are needed.
   for await (const page of pagesOfStreams(coordinator, origins))
@@ -36,10 +36,6 @@ export async function findErasure(
     await shorten(copies, deadline);
     if (firstOffset < nextOffset) await copies.trim(nextOffset);
   };
-}
-
-export function isFeedIndex({ name }: StreamDescription): boolean {
-  return name.startsWith(INDEX_NAME_PREFIX);
 }
 
 /** The ids of the streams that the copies before `to` were made of. */

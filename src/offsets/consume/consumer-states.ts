@@ -10,13 +10,16 @@ import {
   CONSUMER_NAME_PREFIX,
   type ConsumerPart,
   consumerPrefixOf,
+  type ConsumerSummary,
   DEAD_LETTER_PREFIX,
   deadLetterNameOf,
+  isConsumerName,
   isMoved,
+  parseSummary,
   prefixOf,
+  sourceIdOf,
 } from '../../record/consumer-state.ts';
-import { type ConsumerSummary, isConsumerName, parseSummary, sourceIdOf } from '../../record/consumer-state.ts';
-import { definitionOf, INDEX_NAME_PREFIX, isInFeed } from '../../record/feed-definition.ts';
+import { definitionOf, INDEX_NAME_PREFIX, isIndexName, isInFeed } from '../../record/feed-definition.ts';
 import { HIDDEN_STREAM_CONFIG, type StreamConfig, type StreamDescription } from '../../record/stream-config.ts';
 import type { ConsumerTies, StreamContext } from '../../stream/context.ts';
 import { configOf, type OpenStreamOptions } from '../../stream/stream-options.ts';
@@ -24,7 +27,7 @@ import { rangeOf } from '../../stream/stream-range.ts';
 import type { Stream } from '../../stream/stream.ts';
 import type { ConsumerError, ConsumerOffset } from '../../stream/stream-offsets.ts';
 import { OffsetGuards } from './offset-guards.ts';
-import { eraseAll, findErasure, isFeedIndex, shorten } from './consumer-copies.ts';
+import { eraseAll, findErasure, shorten } from './consumer-copies.ts';
 import { ConsumerMoves } from './consumer-moves.ts';
 import type { StoreStreams } from '../../stream/store-streams.ts';
 
@@ -224,7 +227,8 @@ export class ConsumerStates implements ConsumerTies {
 
   /** Only a stream of the default name goes, and only if nobody has opened, written, configured or consumed it. */
   async #deleteUnusedDeadLetters(stateName: string, sourceName: string): Promise<void> {
-    const [streams, summary] = [this.#streams(), await this.#summary(stateName)];
+    const streams = this.#streams();
+    const summary = await this.#summary(stateName);
     if (summary === undefined) return;
     const source = sourceName.startsWith(INDEX_NAME_PREFIX) ? sourceName.slice(INDEX_NAME_PREFIX.length) : sourceName;
     const name = deadLetterNameOf(source, summary.reference);
@@ -271,7 +275,7 @@ export class ConsumerStates implements ConsumerTies {
     occasion: Occasion,
   ): Promise<Edit | undefined> {
     const { coordinator } = this.#parts;
-    const isSuspect = isFeedIndex(source)
+    const isSuspect = isIndexName(source.name)
       ? copies.config.deletionDeadline !== undefined ||
         (occasion !== 'opening' && (await coordinator.streamRules()).shortestDeadline < Infinity)
       : source.config.deletionDeadline !== undefined;

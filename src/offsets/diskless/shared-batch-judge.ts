@@ -121,15 +121,13 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
 
   #partOf(stream: NamedStreamState): Part {
     const index = this.#parts.size;
-    const part = this.#parts.get(stream) ?? {
+    return this.#parts.getOrInsert(stream, {
       stream,
       index,
       records: 0,
       expectedOffset: undefined,
       offsets: undefined,
-    };
-    this.#parts.set(stream, part);
-    return part;
+    });
   }
 
   #firstWithoutRecords(): NamedStreamState | undefined {

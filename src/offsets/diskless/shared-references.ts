@@ -18,6 +18,7 @@ import { crowdedOut } from '../../record/tracking-eviction.ts';
 import { HeldOffsets, type OffsetHold } from './held-offsets.ts';
 import { LastIdLookups, type LastIdLookupsHost } from '../../publishers/diskless/last-id-lookups.ts';
 import type { TrackerStats } from '../../tracking/tracking-totals.ts';
+import { applyOffsets } from '../pending-offsets.ts';
 import { TRACKING_MIN_INTERVAL } from '../tracking-policy.ts';
 import type { ConsumerPosition, Duplicate, IdRange, StreamReferences } from '../../tracking/stream-references.ts';
 import { Turns } from '../../base/turns.ts';
@@ -475,18 +476,6 @@ function callIn(reference: string, ...known: readonly OffsetCalls[]): Call {
 
 function callsOf(changes: Iterable<readonly [string, unknown]>, ...known: readonly OffsetCalls[]): OffsetCalls {
   return new Map(Array.from(changes, ([reference]) => [reference, callIn(reference, ...known)]));
-}
-
-/** Changes `offsets` as the coordinator would, and returns them. */
-function applyOffsets(
-  offsets: Map<string, number>,
-  changes: Iterable<[string, number | undefined]>,
-): Map<string, number> {
-  for (const [reference, offset] of changes) {
-    if (offset === undefined) offsets.delete(reference);
-    else offsets.set(reference, offset);
-  }
-  return offsets;
 }
 
 function notWritten(reference: string): MillraceError {

@@ -113,7 +113,8 @@ export class LagGauge {
     type Field = 'lag' | 'waiting' | 'deadLetters' | 'oldestUnreadAge';
     const samplesOf = (field: Field, lags = largest): { labels: Record<string, string>; value: number }[] =>
       lags.flatMap((lag) => {
-        const [value, source] = [lag[field], 'feed' in lag ? { feed: lag.feed } : { stream: lag.stream }];
+        const value = lag[field];
+        const source = 'feed' in lag ? { feed: lag.feed } : { stream: lag.stream };
         return value === undefined ? [] : { labels: { ...source, consumer: lag.reference }, value };
       });
     const samples = samplesOf('lag');
@@ -159,7 +160,8 @@ export class LagGauge {
 
   async #survey(): Promise<void> {
     const { clock } = this.#background;
-    const [startedAt, begun] = [clock.now(), clock.monotonic()];
+    const startedAt = clock.now();
+    const begun = clock.monotonic();
     const usual = this.#duration;
     const lags: Lag[] = [];
     try {

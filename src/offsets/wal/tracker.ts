@@ -16,7 +16,7 @@ import type { TrackingState } from '../../record/tracking-state.ts';
 import type { WritableStreamState } from '../../append/frame-appender.ts';
 import type { TrackingSource } from '../../append/control-frames.ts';
 import { BatchedOffsets, type BatchedSet } from './batched-offsets.ts';
-import { entryOf, PendingOffsets } from '../pending-offsets.ts';
+import { applyOffsets, entryOf, PendingOffsets } from '../pending-offsets.ts';
 import type { LoadedTracking } from '../../tracking/tracking-loader.ts';
 import { RecentBytes, TRACKING_MIN_INTERVAL, type TrackingSettings, waitBeforeDelta } from '../tracking-policy.ts';
 import type { ConsumerPosition, StreamReferences } from '../../tracking/stream-references.ts';
@@ -113,12 +113,7 @@ export class StreamTracker implements StreamReferences {
 
   /** All references and their offsets. */
   offsets(): Map<string, number> {
-    const offsets = new Map(this.state.offsets);
-    for (const [reference, offset] of this.#pending) {
-      if (offset === undefined) offsets.delete(reference);
-      else offsets.set(reference, offset);
-    }
-    return offsets;
+    return applyOffsets(new Map(this.state.offsets), this.#pending);
   }
 
   async tracked(durableEnd: () => number): Promise<TrackedOffsets> {
