@@ -49,7 +49,10 @@ test('a coordinator without room for markers is given one only when expiry is he
   const markers = new DateMarkers(coordinator);
   assert.deepEqual(await markers.read(streamId), []);
   await markers.ensure((await coordinator.findStream('s'))!, 0, 1, world.clock);
-  assert.deepEqual(await markers.read(streamId), [{ time: world.clock.now(), epoch: 0, offset: 0 }]);
+  const time = world.clock.now();
+  assert.deepEqual(await markers.read(streamId), [
+    { kind: 'date', reference: `\u0001@${time}/0`, time, epoch: 0, offset: 0 },
+  ]);
 });
 
 test('jobs go on without markers once those have their share of the heap, until some are removed', async () => {
