@@ -66,7 +66,7 @@ export async function markExpiry(
   };
 }
 
-/** Returns the time of the start, also if the marker is refused. */
+/** Returns the time of the start, also if the marker is refused, as it is in a read-only store. */
 export async function markStart(
   coordinator: Coordinator,
   streamId: number,

@@ -1,4 +1,9 @@
-/** How far the consumers of a stream are, and how far behind: offsets and the end of the stream are of one moment. */
+/**
+ * Reads the offsets and lags of a stream's consumers, together with the range of the stream at the same moment.
+ *
+ * The parameter `references` is the stream's tracker. A read-only store has none, and neither has a stream that is not
+ * open. Without a tracker, the offsets are read from storage.
+ */
 import { ONE_RUN, type TrackedOffsets } from '../coordinator/coordinator.ts';
 import { isOvertaken } from '../record/tracking-eviction.ts';
 import type { TrackingEntry } from '../record/tracking-format.ts';
@@ -12,7 +17,6 @@ type Source = Omit<InfoSource, 'tail'> & {
   readonly tail: Pick<DurableEnds, 'durableNextOffset' | 'unflushedTracking'>;
 };
 
-/** `references` is absent in a read-only store. */
 export async function consumerPosition(
   source: Source,
   streamId: number,
@@ -24,7 +28,6 @@ export async function consumerPosition(
   return { offset: offsets.get(reference), firstOffset };
 }
 
-/** `references` is absent in a read-only store. */
 export async function consumerOffsets(
   source: Source,
   streamId: number,
@@ -35,14 +38,17 @@ export async function consumerOffsets(
   return { consumers, firstOffset: tracked.firstOffset };
 }
 
-/** The lag of an overtaken consumer falls with each trim, so it would look healthy without a flag. */
+/** Flags the overtaken consumers. Each trim lowers their lag, so they would look healthy without the flag. */
 export function markOvertaken(consumers: readonly ConsumerOffset[], firstOffset: number): ConsumerOffset[] {
   return consumers.map((one) => (isOvertaken(one.offset, firstOffset) ? { ...one, overtaken: true } : one));
 }
 
 export type LogRange = Pick<TrackedOffsets, 'firstOffset' | 'nextOffset'>;
 
-/** Records below the log start cannot be read any more. An offset may be stored before its record is durable. */
+/**
+ * The lag leaves out records below the log start, which cannot be read any more. It is clamped to 0, because a consumer
+ * may store an offset before that record is durable and counts in `nextOffset`.
+ */
 export function lagOf(offset: number, { firstOffset, nextOffset }: LogRange): number {
   return Math.max(0, nextOffset - Math.max(offset + 1, firstOffset));
 }
@@ -51,7 +57,6 @@ export function lagsOf({ offsets, ...range }: TrackedOffsets): ConsumerOffset[] 
   return Array.from(offsets, ([reference, offset]) => ({ reference, offset, lag: lagOf(offset, range) }));
 }
 
-/** `references` is absent in a read-only store, and for a stream that is not open. */
 export async function trackedOffsets(
   source: Source,
   streamId: number,
@@ -63,19 +68,23 @@ export async function trackedOffsets(
   return references.tracked(() => source.tail.durableNextOffset(streamId, stored));
 }
 
-/** What the segments and a followed WAL say, or else the coordinator. */
+/**
+ * Reads the offsets from the segments and, in a read-only store, from the writer's WAL. If neither has any, it asks the
+ * coordinator.
+ */
 async function storedOffsets(source: Source, streamId: number, read?: EntriesReader): Promise<TrackedOffsets> {
   const { coordinator, segments, tail } = source;
   const beyond = async (): Promise<{ nextOffset: number; unflushed: readonly TrackingEntry[] }> => {
     const nextOffset = tail.durableNextOffset(streamId, await coordinator.findRuns(streamId, 0, ONE_RUN));
     return { nextOffset, unflushed: tail.unflushedTracking?.(streamId) ?? [] };
   };
-  // Both are asked in one turn: between turns a read-only coordinator may take in what another process has committed.
+  // Both lookups start together, so that they see the same state. Between two turns of the event loop, the coordinator
+  // of a read-only store may load the writer's newer commits.
   const [{ state, firstOffset }, { nextOffset, unflushed }] = await withoutLosing(coordinator, () =>
     Promise.all([readTracking(coordinator, segments, streamId, [], read), beyond()]),
   );
   state.apply(unflushed);
-  // A store without a WAL has no tracking in its log, and one with a WAL has none with the coordinator.
+  // A store keeps offsets in one place only: in the streams' logs if it has a WAL, and otherwise in the coordinator.
   if (state.offsets.size === 0) return coordinator.trackedOffsets(streamId, { belowStart: true });
   return { offsets: state.offsets, firstOffset, nextOffset };
 }

@@ -3,7 +3,10 @@ import type { Timers } from '../base/timers.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
 
-/** Listeners and unreferenced timers that store other offsets every time must not keep the process alive for ever. */
+/**
+ * The most flushes at exit. Without a limit, a `beforeExit` listener or an unreferenced timer that stores a new offset
+ * each time would keep the process alive for ever.
+ */
 const FLUSHES_MAX = 100;
 
 export class ExitFlush {
@@ -22,7 +25,9 @@ export class ExitFlush {
     this.#flush = flush;
   }
 
-  /** A consumer's offset was stored, or deleted. */
+  /**
+   * Called whenever a consumer's offset is stored or deleted. Arranges a flush for when the process is about to exit.
+   */
   stored(streamId: number, reference: string, offset: number | undefined): void {
     if (this.#late !== undefined) {
       const key = `${streamId} ${reference}`;

@@ -9,9 +9,9 @@ import { Feed } from '../feeds/feed.ts';
 import type { Stream } from '../stream/stream.ts';
 
 export interface OffsetChanges {
-  /** Offsets by consumer. */
+  /** The offsets to store, by the consumer's name. */
   readonly set: Readonly<Record<string, number>>;
-  /** Applies after `set`: a consumer that both name is deleted. */
+  /** The consumers to delete. A consumer that is also in `set` ends up deleted. */
   readonly delete: readonly string[];
 }
 
@@ -40,7 +40,8 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
     if (refusal !== undefined) throw refusal;
   }
   const { context } = stream.readParts();
-  // A single change refuses itself.
+  // Look for consumers that run in other processes first, so that a refusal changes nothing. A single change needs no
+  // such check, because `storeOffset` makes the same one.
   for (const [reference, offset] of context.shared && set.size + deleted.size > 1 ? set : []) {
     if (await context.consumers.runsElsewhere(context, stream.streamId, reference))
       throw runningConsumer(stream.name, reference, offset);
@@ -50,13 +51,19 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
   for (const [reference, offset] of set) await stream.storeOffset(reference, offset, { durable: true });
 }
 
-/** Refuses an offset from which a consumer could not go on. That of a feed goes on behind removed records. */
+/**
+ * Refuses an offset whose next record has been trimmed, because the consumer could not continue from there. A feed
+ * accepts any offset, because its readers skip removed records.
+ */
 async function checkStart(source: Stream | Feed, offset: number): Promise<void> {
   const firstOffset = source instanceof Feed ? 0 : (await source.info()).firstOffset;
   if (offset + 1 < firstOffset) throw belowStart(source.name, offset, firstOffset);
 }
 
-/** For a consumer's own offset. A first or higher one may be progress that a trim has overtaken, and is taken. */
+/**
+ * Checks an offset that a consumer stores for itself: only a step back is refused for lying below the log start. A
+ * first offset or a step forward is accepted, because it may be real progress that a trim has overtaken since.
+ */
 export async function checkRewind(source: Stream | Feed, reference: string, offset: number): Promise<void> {
   if (source instanceof Feed || offset >= ((await source.storedOffset(reference, undefined)) ?? -Infinity)) return;
   await checkStart(source, offset);

@@ -1,4 +1,38 @@
-/** The consumer offsets of a store's streams and feeds: every call of a `Stream` on them begins here. */
+/**
+ * Consumer offsets. A consumer stores the offset of the last record that it has finished, perhaps after every record.
+ * Writing each call would crowd out the records, so offsets are buffered and only each consumer's latest one is
+ * written.
+ *
+ * Every call of a `Stream` on its offsets begins here. A feed keeps its consumers in its *index*, a hidden stream. Each
+ * open stream has a *tracker*, which buffers its offsets and also knows its publishers' last ids. The parts are:
+ *
+ * - `wal`: the tracker of a store with a WAL. It writes tracking into the stream's own log, as *deltas* (the changes)
+ *   and *snapshots* (the whole state). A delta is made of *frames*, the unit in which anything enters the ring. A
+ *   snapshot is taken when a *slot generation*, one use of a slot from its first frame to its sealing, ends.
+ * - `diskless`: the tracker of a store without a WAL. It writes offsets to the coordinator. In both folders, a *batch*
+ *   is an atomic `store.batch()`, and its *judge* decides whether its conditions hold.
+ * - `lag`: counts how far consumers are behind, for lists and metrics.
+ * - `consume`: looks after the two hidden streams of each consumer of `millrace/consume`, which retries failed records.
+ *   Its *state* stream ends with a *summary* of its progress. Its *copies* stream holds copies of its *waiting*
+ *   records, which lie at or below its offset but are not finished. Its *source* is the stream or feed that it reads. A
+ *   *move* is an offset that somebody else stores under its name. A *dead letter* is a record that it gave up on.
+ *
+ * Storing an offset takes these steps:
+ *
+ * 1. The call waits for earlier calls on the stream that could affect it, such as a truncation.
+ * 2. The offset is checked against the stream's end, and refused if it would move a running consumer of
+ *    `millrace/consume`.
+ * 3. The tracker buffers the offset, and the call resolves.
+ * 4. The tracker writes its buffer within `tracking.maxInterval`, or sooner on a flush, at close or at exit.
+ *
+ * These invariants hold:
+ *
+ * - The changes to one consumer take effect in the order of their calls, inside and outside batches.
+ * - A crash may lose a step forward, which only repeats records. A step back or a deletion is durable before its call
+ *   resolves, and so is any offset stored with `durable`.
+ * - No stored offset lies beyond the stream's last record, so a truncation lowers offsets.
+ * - A trim keeps the offsets of overtaken consumers. They are only evicted when the stream has too many consumers.
+ */
 import type { TrackedOffsets } from '../coordinator/coordinator.ts';
 import { forgetStart, unlessCoded } from '../coordinator/expiry-markers.ts';
 import type { SharedLookups } from '../coordinator/shared-lookups.ts';
@@ -15,7 +49,7 @@ import { consumerOffsets, consumerPosition, markOvertaken } from './consumers.ts
 import { lagsIn } from './lag/consumer-lag.ts';
 
 export class Offsets implements StreamOffsets {
-  /** A function, because the context in turn holds this object. */
+  /** This is a function because the context holds this object, and so is created after it. */
   readonly #context: () => StreamContext;
 
   constructor(context: () => StreamContext) {
@@ -39,8 +73,9 @@ export class Offsets implements StreamOffsets {
   }
 
   /**
-   * A coordinator lists the offsets of all consumers at once: those that start together share one listing. `tracked`
-   * lists them with what this process has not written yet, unless the store is read-only.
+   * Looks up one consumer's offset. The coordinator can only list all offsets of a stream, so consumers that start at
+   * the same time share one listing. `tracked` returns a listing that includes this process's buffered offsets, or
+   * `undefined` in a read-only store.
    */
   async sharedOffset(
     streamId: number,
@@ -72,7 +107,7 @@ export class Offsets implements StreamOffsets {
   }
 }
 
-/** `referencesOf` throws once the store takes no offsets. */
+/** `referencesOf` returns the stream's tracker. It throws if the store accepts no more offsets, as after `close()`. */
 async function storeOffset(
   context: StreamContext,
   stream: StreamState,
@@ -88,7 +123,8 @@ async function storeOffset(
   };
   const admit = (): Promise<void> | undefined => {
     context.offsetStored(streamId, reference, offset);
-    // Closing waits for every hold.
+    // `close()` waits for everything that blocks in `order`. Blocking a dummy stream makes it wait until the move is
+    // recorded, without delaying any other call.
     return consumers.moves.note(streamId, reference)?.finally(order.block({}));
   };
   await changeOffset(context, stream, reference, offset, () => {
@@ -110,7 +146,11 @@ async function storeOffset(
   });
 }
 
-/** Another process may start a consumer of `millrace/consume` at any time, or run it now. */
+/**
+ * In a diskless store, checks whether storing this offset would move a consumer of `millrace/consume`. Rejects if
+ * another process is running that consumer. Resolves with `'durable'` if the consumer exists but is not running:
+ * another process may start it at any time, so the offset must not stay in this process's buffer.
+ */
 export function judgeMove(
   context: StreamContext,
   { streamId, name }: Pick<StreamState, 'streamId' | 'name'>,
@@ -127,7 +167,11 @@ export function judgeMove(
   return verdict?.finally(order.block({}));
 }
 
-/** As `whenAssigned` for a consumer's offset, -1 to delete it. It passes the waiting calls that cannot affect it. */
+/**
+ * Runs `call`, which changes a consumer's offset, after the earlier calls on the stream that could affect it: for
+ * example, one that has yet to append or to truncate the record at `offset`. If there is no such call, `call` runs at
+ * once, ahead of other waiting calls. A deletion passes -1 as `offset`.
+ */
 function changeOffset<T>(
   context: StreamContext,
   stream: StreamState,
@@ -140,7 +184,10 @@ function changeOffset<T>(
   return whenAssigned(context, stream, offset, call, (other) => other === reference);
 }
 
-/** Deletes its offset, and its state if it is one of `millrace/consume`. Returns whether it had either. */
+/**
+ * Deletes a consumer's offset and, for a consumer of `millrace/consume`, its hidden streams. Returns whether the
+ * consumer had either.
+ */
 async function deleteConsumer(
   context: StreamContext,
   stream: StreamState,
@@ -161,7 +208,10 @@ async function deleteConsumer(
   }
 }
 
-/** Returns whether the consumer had an offset. The deletion keeps its place among the reference's changes. */
+/**
+ * Returns whether the consumer had an offset. The tracker gets the deletion before anything is awaited, so that the
+ * deletion stays in call order with the consumer's other changes.
+ */
 async function deleteOffset(
   context: StreamContext,
   references: StreamReferences,
@@ -175,7 +225,8 @@ async function deleteOffset(
     return true;
   };
   const position = references.position(reference);
-  // Another process may have buffered an offset, which the deletion supersedes.
+  // A diskless store writes the deletion even if it finds no offset. Another process may still have an older offset in
+  // its buffer, and the deletion must win over that.
   if ('then' in position) {
     const check = position.then((at) => void admit(at));
     await references.store(reference, undefined, true, check);

@@ -1,12 +1,15 @@
-/** Consumer offsets that are stored and not in the log yet: the last of each consumer, and what they take there. */
+/** A tracker's buffer: the latest offset of each consumer that has not been written to the log yet. */
 import { assert } from '../base/assert.ts';
 import { TRACKING_ENTRY, type TrackingEntry, trackingEntryBytes } from '../record/tracking-format.ts';
 
-/** Stands in while nothing is pending, and is never changed: an empty map takes 200 bytes of each idle stream. */
+/**
+ * All empty buffers share this map, and nobody changes it. An empty map of its own would cost each idle stream 200
+ * bytes.
+ */
 const NONE = new Map<string, number | undefined>();
 
 export class PendingOffsets {
-  /** `undefined` means removed. */
+  /** A value of `undefined` means that the consumer was deleted. */
   #offsets = NONE;
   #bytes = 0;
 
@@ -14,7 +17,7 @@ export class PendingOffsets {
     return this.#offsets.size;
   }
 
-  /** Of all entries. Kept up to date: it is asked for many times a second. */
+  /** The encoded size of all entries. It is a running total, because the tracker asks many times a second. */
   get bytes(): number {
     return this.#bytes;
   }

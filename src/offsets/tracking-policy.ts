@@ -1,6 +1,9 @@
 /**
- * When a stream's gathered consumer offsets are written: pure. The more of what is written is tracking, the longer it
- * waits and the more storing calls one delta absorbs; consumer commits alone can never push user data out.
+ * Decides when a tracker writes its buffered offsets. The code is pure.
+ *
+ * Tracking may take only a small share of a stream's recent bytes, the *budget*. While tracking exceeds the budget, the
+ * tracker waits longer, so that each delta replaces more calls. This keeps consumers that store offsets often from
+ * crowding out the stream's records. Snapshots and publishing ids also count against the budget.
  */
 
 export interface TrackingSettings {
@@ -14,10 +17,10 @@ export const TRACKING_SETTINGS_DEFAULT: TrackingSettings = { budget: 0.05, maxIn
 
 /** Milliseconds between deltas while the budget allows them. */
 export const TRACKING_MIN_INTERVAL = 100;
-/** Past bytes count half after this many milliseconds: the share is one of recent traffic. */
+/** Written bytes count half after this many milliseconds, so that the budget follows recent traffic. */
 const HALF_LIFE = 60_000;
 
-/** Bytes written lately, older ones fading. */
+/** Counts the bytes of records and of tracking that a stream wrote recently. Both counts decay over time. */
 export class RecentBytes {
   #user = 0;
   #tracking = 0;
@@ -60,8 +63,9 @@ export class RecentBytes {
 }
 
 /**
- * Milliseconds until a delta of `bytes` may be written, `sinceLast` milliseconds after the one before; 0 means now.
- * Either the delta is within the budget, or the interval has reached its maximum.
+ * Returns the milliseconds to wait before asking again, or 0 if a delta of `bytes` may be written now. `sinceLast` is
+ * the time since the previous delta. After the minimum interval, a delta may be written if it fits the budget or if
+ * `maxInterval` has passed.
  */
 export function waitBeforeDelta(
   recent: RecentBytes,
@@ -73,6 +77,6 @@ export function waitBeforeDelta(
   const least = Math.min(TRACKING_MIN_INTERVAL, settings.maxInterval);
   if (sinceLast < least) return least - sinceLast;
   if (sinceLast >= settings.maxInterval || recent.allows(now, bytes, settings.budget)) return 0;
-  // User data may arrive at any moment and make room: look again soon, at the maximum at the latest.
+  // New records may enlarge the budget at any moment, so check again soon, and no later than at `maxInterval`.
   return Math.min(least, settings.maxInterval - sinceLast);
 }

@@ -1,4 +1,4 @@
-/** Names of consumers and publishers. */
+/** Validates references, the names of consumers and publishers. */
 import { flat, textBytes } from '../base/write-text.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { REFERENCE_BYTES_MAX } from '../limits/limits.ts';

@@ -1,14 +1,16 @@
 /**
- * What the open slot generation of a store without a WAL holds besides records: publishers' pending ids and atomic
- * batches.
+ * In a store without a WAL, collects what the commit of the open slot generation needs besides its records: the
+ * batches, and the *pending ids*, which are publishing ids whose records are appended but not committed. The offsets
+ * here are *local*: this process counts them, and the coordinator assigns the real ones at the commit.
  */
 import type { PendingLastId } from '../coordinator/coordinator.ts';
 import type { LocalBatch } from '../flush/local-batches.ts';
 import type { Mutable } from '../record/run-columns.ts';
 
 /**
- * Streams and offsets of the batches in one slot generation, unless it has only one. Each makes up to two runs, and the
- * limit also keeps the coordinator's transaction short.
+ * The most streams plus consumer offsets that the batches of one slot generation may have together. A single batch may
+ * exceed it. Each stream of a batch adds up to two runs to the segment, and the limit also keeps the coordinator's
+ * transaction short.
  */
 export const SLOT_GENERATION_ENTRIES_MAX = 16_384;
 
@@ -19,7 +21,10 @@ interface IdSpan {
   records: number;
 }
 
-/** A frame names only its last id, which is too little to find the duplicates in it. */
+/**
+ * A pending id with the ids of all records that led up to it. A frame stores only its last id, which is not enough to
+ * find out which of its records are duplicates.
+ */
 export interface SpannedPendingId extends PendingLastId {
   readonly spans: IdSpan[];
 }
@@ -33,17 +38,20 @@ export interface SlotGenerationNotes {
 export class SharedSlotGeneration {
   readonly #seal: () => void;
   #pendingIds = new Map<number, SpannedPendingId[]>();
-  /** Those of each stream's last run, by reference. */
+  /** The pending ids of each stream's last run, by stream id and reference. Further records still extend these. */
   readonly #openPendingIds = new Map<number, Map<string, Mutable<SpannedPendingId>>>();
   #batches: LocalBatch[] = [];
   #entries = 0;
 
-  /** `seal` ends the slot generation, which calls `take`. */
+  /** `seal` must end the open slot generation, and thereby cause a call of `take`. */
   constructor(seal: () => void) {
     this.#seal = seal;
   }
 
-  /** Of several records in one run, the first says what came before and the last which id is pending. */
+  /**
+   * Notes `records` records of a publisher, of which the last has `publishingId` and `offset`. A publisher has one
+   * pending id in each run: its first record sets `previousId`, and its last sets the id and the offset.
+   */
   addPendingId(
     streamId: number,
     reference: string,
@@ -63,14 +71,15 @@ export class SharedSlotGeneration {
       return;
     }
     const { firstId } = span;
-    // A record that waited for room may be known as a duplicate by now. Its pending id must then be refused.
+    // While a record waited for room in the ring, this process may have learned that its id is already used. The
+    // previous id is then left out, so that the coordinator's comparison fails and it refuses the record.
     const before = (previousId ?? -1) < firstId ? previousId : undefined;
     const pendingId = { reference, previousId: before, firstId, publishingId, offset, spans: [span] };
     this.#openPendingIds.getOrInsertComputed(streamId, () => new Map()).set(reference, pendingId);
     this.#pendingIds.getOrInsert(streamId, []).push(pendingId);
   }
 
-  /** Ends the slot generation unless it can take a batch with so many streams and offsets. */
+  /** Ends the slot generation if a batch with `entries` streams and offsets would take it over the limit. */
   makeRoom(entries: number): void {
     if (this.#entries > 0 && this.#entries + entries > SLOT_GENERATION_ENTRIES_MAX) this.#seal();
   }
@@ -81,7 +90,7 @@ export class SharedSlotGeneration {
     for (const { streamId } of batch.parts) this.#openPendingIds.delete(streamId);
   }
 
-  /** The slot generation has ended, and the next one is open. */
+  /** Called when the slot generation ends. Returns what was collected, and starts empty for the next one. */
   take(): SlotGenerationNotes {
     const notes = { pendingIds: this.#pendingIds, batches: this.#batches };
     this.#pendingIds = new Map();

@@ -1,6 +1,22 @@
 /**
- * The trackers of the open streams, each made on first use. A subclass decides where they persist: `LogTrackers` in the
- * stream's log, `SharedTrackers` in the coordinator.
+ * What consumer offsets and publishers share. Both are small maps from a reference to a number, which must survive a
+ * restart together with the stream's records. One *tracker* for each open stream keeps both, and is created on first
+ * use. `StreamReferences` is its interface, and `Trackers` manages the trackers of a store.
+ *
+ * The two implementations are in `src/offsets`. `SharedTrackers`, in a store without a WAL, keeps tracking in the
+ * coordinator. `LogTrackers`, in a store with one, keeps it in the stream's own log:
+ *
+ * 1. Changes enter the ring as *frames*, the unit in which records enter it too. A *delta* holds changed offsets, and
+ *    the frame of a publisher's records holds its id.
+ * 2. When a *slot generation* (one use of a slot) ends, `UnsnapshottedTracking` decides whether a *snapshot* of the
+ *    whole state is due.
+ * 3. The flush stores the changes or the snapshot with the stream's run.
+ * 4. When the stream is next opened, `loadTracking` replays the newest snapshot and the changes after it.
+ *
+ * Replay must always find the whole state. So a trim keeps the runs that replay needs until a newer snapshot exists,
+ * and the segment that commits a truncation contains a snapshot. A stream stays open while its tracker buffers offsets.
+ *
+ * A *batch* is an atomic `store.batch()`, and its *judge* decides whether its conditions hold.
  */
 import type { BatchAppend, BatchJudge } from '../append/atomic-batch.ts';
 import type { WritableStreamState } from '../append/frame-appender.ts';
@@ -25,7 +41,7 @@ interface Tracker extends StreamReferences {
 /** An open stream. */
 export interface TrackedStream extends WritableStreamState {
   readonly name: string;
-  /** Log start, for a tracker that is made later. */
+  /** The log start. It is kept here for a tracker that is created later. */
   firstOffset: number;
   tracker: Tracker | undefined;
 }
@@ -38,13 +54,16 @@ export interface TrackedStreams {
   find(streamId: number): TrackedStream | undefined;
   /** Opens a stream in the background. */
   reopen(streamId: number): void;
-  /** Keeps a stream open until all that the store's own lane holds now is in segments. */
+  /** Keeps a stream open until everything that is now in the store's own lane has been flushed. */
   keepUntilFlushed(stream: TrackedStream): void;
-  /** Without a WAL, offsets are written after this. See `ConsumerMoves`. */
+  /**
+   * Flags the consumers of `millrace/consume` whose offsets somebody else has stored (see `ConsumerMoves`). A store
+   * without a WAL awaits this before it writes offsets.
+   */
   flagMoves(): Promise<void> | undefined;
 }
 
-/** What trackers tell the time by, and wait with. */
+/** The clock and the timers that trackers use. */
 export interface TimeSource {
   readonly clock: Clock;
   readonly timers: Timers;
@@ -52,7 +71,7 @@ export interface TimeSource {
 
 export abstract class Trackers<Kind extends Tracker = Tracker> {
   #streams: TrackedStreams | undefined;
-  /** By stream id. They keep their streams open. */
+  /** The trackers that have something to write or to report, by stream id. Their streams stay open. */
   readonly #buffering = new Map<number, Kind>();
   /** Ids of the open streams that have a tracker. */
   readonly #made = new Set<number>();
@@ -66,14 +85,15 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
     return this.#made;
   }
 
-  /** The store calls it before it opens a stream. */
+  /** The store calls this once, before it opens any stream. */
   attach(streams: TrackedStreams): void {
     this.#streams = streams;
   }
 
   /**
-   * Reads a stream's tracking. Returns what puts it to use once the stream can be found. `recovered`: what the WAL held
-   * of it when the store was opened.
+   * Reads a stream's tracking while the stream is being opened. `recovered` has the stream's tracking entries that
+   * recovery found in the WAL. If this returns a function, the caller runs it once the stream is among the open
+   * streams.
    */
   abstract load(
     stream: TrackedStream,
@@ -81,16 +101,19 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
     recovered: readonly TrackingEntry[],
   ): Promise<(() => void) | undefined>;
 
-  /** The log of the stream starts at `firstOffset` now. */
+  /** Called after a trim, with the stream's new log start. */
   abstract trimmed(streamId: number, firstOffset: number): Promise<void>;
 
-  /** Who decides a batch. Throws when the store cannot commit one. */
+  /** Returns the judge of a batch. Throws if this store cannot commit the batch. */
   abstract judge(appends: readonly BatchAppend[], offsets?: BatchOffsets): BatchJudge;
 
-  /** Where other processes may append: the stream's end, if the coordinator tells it soon. */
+  /**
+   * Only in a store without a WAL: asks the coordinator where the stream ends, because other processes may have
+   * appended. Resolves with `undefined` if the coordinator does not answer soon.
+   */
   committedEnd?(streamId: number): Promise<number | undefined>;
 
-  /** The tracker of a stream in which `load` found nothing. */
+  /** Creates an empty tracker, for a stream in which `load` found no tracking. */
   protected abstract make(stream: TrackedStream): Kind;
 
   of(stream: TrackedStream): Kind {
@@ -103,7 +126,7 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
     for (const outcome of written) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
-  /** The stream was released or deleted. */
+  /** Drops the tracker of a stream that was deleted or is no longer open. */
   close(streamId: number): void {
     this.#buffering.get(streamId)?.discard();
     this.#buffering.delete(streamId);
@@ -134,7 +157,10 @@ export abstract class Trackers<Kind extends Tracker = Tracker> {
     return this.#streams?.find(streamId)?.tracker as Kind | undefined;
   }
 
-  /** The stream's tracker has changed. Returns false for a deleted stream, whose writes may still be under way. */
+  /**
+   * Called when the stream's tracker has changed. Returns false and does nothing if the stream was deleted, which can
+   * happen while its tracker still has a write in progress.
+   */
   protected changed(stream: TrackedStream): boolean {
     if (this.streams.find(stream.streamId) !== stream) return false;
     const tracker = this.of(stream);

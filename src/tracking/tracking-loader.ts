@@ -1,4 +1,7 @@
-/** A stream's tracking state out of its segments: one snapshot and the deltas behind it, however long the stream is. */
+/**
+ * Loads a stream's tracking from its segments. However long the stream is, it reads only the newest snapshot and the
+ * deltas after it.
+ */
 import { lru } from '../base/lru.ts';
 import type { FoundRun, RunCoordinator, StatusCoordinator } from '../coordinator/coordinator.ts';
 import { decodeTracking, type TrackingEntry } from '../record/tracking-format.ts';
@@ -9,13 +12,15 @@ import { segmentCorrupt } from '../segment/errors.ts';
 import { withoutLosing } from '../read/lost-objects.ts';
 import type { SegmentAccess } from '../read/segment-access.ts';
 
-/** Runs read at once: objects may be far away. */
+/** The number of runs that are read in parallel, to hide the latency of a remote object store. */
 const RUNS_AT_ONCE = 32;
 const REMEMBERED_ENTRIES_MAX = 100_000;
 
-/** Tracking behind the newest snapshot: what opening had to read besides it. */
+/**
+ * The amount of tracking after the newest snapshot, which opening a stream has to read in addition to that snapshot.
+ */
 export interface TrackingDebt {
-  /** Of entries. */
+  /** The encoded size of the entries. */
   readonly bytes: number;
   readonly runs: number;
 }
@@ -23,13 +28,15 @@ export interface TrackingDebt {
 export interface LoadedTracking {
   readonly state: TrackingState;
   readonly debt: TrackingDebt;
-  /** Log start. */
+  /** The log start. */
   readonly firstOffset: number;
-  /** Records below the log start are kept in objects for the tracking beside them alone, until the next snapshot. */
+  /** Whether trimmed runs are being kept only because they hold tracking. The next snapshot lets them be deleted. */
   readonly held: boolean;
 }
 
-/** `unflushed`: what frames of the WAL say behind the segments, in log order. */
+/**
+ * `unflushed` has the tracking entries that were found in the WAL, in log order. They are applied after the segments'.
+ */
 export function loadTracking(
   coordinator: RunCoordinator & StatusCoordinator,
   segments: SegmentAccess,
@@ -39,7 +46,7 @@ export function loadTracking(
   return withoutLosing(coordinator, () => readTracking(coordinator, segments, streamId, unflushed));
 }
 
-/** The same, once: rejects where an object was replaced meanwhile. */
+/** One attempt of `loadTracking`. It rejects if compaction has replaced an object since the runs were looked up. */
 export async function readTracking(
   coordinator: RunCoordinator & StatusCoordinator,
   segments: SegmentAccess,
@@ -62,15 +69,19 @@ export async function readTracking(
       debt.runs += 1;
     }
   }
-  // These may be in the segments by now: applied again, they say the same.
+  // A flush may have written these entries to the segments by now. Applying them a second time gives the same state.
   state.apply(unflushed);
   const { firstOffset } = await coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: 1 });
   return { state, debt, firstOffset, held: holdsBelow(runs, firstOffset) };
 }
 
-/** Whether the runs that the tracking of a stream is read from hold records of which none can be read any more. */
+/**
+ * Takes the runs that a stream's tracking is loaded from, and returns whether the oldest has records, all of which are
+ * trimmed.
+ */
 export function holdsBelow([oldest]: readonly FoundRun[], firstOffset: number): boolean {
-  // All of them are kept for the newest snapshot, or for all tracking where there is none.
+  // The coordinator keeps every run from the newest snapshot on or, without a snapshot, from the first with tracking.
+  // So looking at the oldest one is enough.
   return oldest !== undefined && oldest.records > 0 && oldest.endOffset <= firstOffset;
 }
 
@@ -94,7 +105,10 @@ export async function entriesOf(segments: SegmentAccess, run: FoundRun): Promise
 
 export type EntriesReader = typeof entriesOf;
 
-/** As `entriesOf`, for those who ask again and again. A run never changes, so it is read once. */
+/**
+ * Returns a caching version of `entriesOf`, for callers that load the same tracking repeatedly. A run never changes, so
+ * the cache cannot go stale.
+ */
 export function rememberingReader(): EntriesReader {
   const known = lru<string, RunEntries>(REMEMBERED_ENTRIES_MAX, { weigh: ({ entries }) => entries.length });
   return async (segments, run) => {

@@ -3,7 +3,7 @@ import { lru } from '../base/lru.ts';
 import { STREAMS_LISTED } from '../limits/limits.ts';
 
 export interface TrackerStats {
-  /** Milliseconds that the last delta gathered: what a crash could have lost. */
+  /** The milliseconds for which the offsets of the last delta were buffered, and so could have been lost in a crash. */
   readonly interval: number;
   /** Tracking as a share of the bytes written lately: 0 to 1. */
   readonly share: number;
@@ -15,7 +15,7 @@ export interface TrackerStats {
   readonly bytes: number;
 }
 
-/** Of all streams together. */
+/** The tracking statistics of all streams together. */
 export interface TrackingStats {
   /** Sums over the open streams. */
   readonly references: number;
@@ -25,14 +25,17 @@ export interface TrackingStats {
   readonly snapshots: number;
   readonly bytes: number;
   /**
-   * The largest of the 1,024 streams whose tracking changed last: milliseconds that a delta gathers, and tracking as a
-   * share of recent bytes.
+   * `interval` and `share` are the largest values among the 1,024 streams whose tracking changed last. `interval` is
+   * the milliseconds for which a delta's offsets were buffered, and `share` is tracking as a share of recent bytes.
    */
   readonly interval: number;
   readonly share: number;
-  /** Open streams with any tracking. */
+  /** The number of open streams with any tracking. */
   readonly streamCount: number;
-  /** Those streams by name. More than 1,024 are collected when this property is first read. */
+  /**
+   * The statistics of those streams, by name. If there are more than 1,024, they are only collected when this property
+   * is first read.
+   */
   readonly streams: Readonly<Record<string, TrackerStats>>;
 }
 
@@ -50,7 +53,7 @@ export class TrackingTotals {
   readonly #total = noSums();
   /** What each open stream has contributed, by its id. */
   readonly #counted = new Map<number, Sums>();
-  /** Changed since they were counted. */
+  /** The streams whose trackers have changed since they were last added to the totals. */
   readonly #uncounted = new Map<number, CountedStream>();
   readonly #listed = lru<number, true>(STREAMS_LISTED);
 
@@ -64,7 +67,10 @@ export class TrackingTotals {
     this.#uncounted.set(stream.streamId, stream);
   }
 
-  /** The stream is no longer open: what it has written stays in the totals. */
+  /**
+   * Called when a stream is no longer open. Its consumers and publishers leave the totals, but its deltas, snapshots
+   * and bytes stay.
+   */
   remove(streamId: number): void {
     const changed = this.#uncounted.get(streamId);
     if (changed !== undefined) this.#count(changed);
@@ -104,7 +110,9 @@ export class TrackingTotals {
     }
   }
 
-  /** Returns the stream's statistics; `undefined` when it has no tracking. */
+  /**
+   * Brings the stream's share of the totals up to date. Returns its statistics, or `undefined` if it has no tracking.
+   */
   #count({ streamId, tracker }: CountedStream): TrackerStats | undefined {
     this.#uncounted.delete(streamId);
     const stats = tracker?.stats();

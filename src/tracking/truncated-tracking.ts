@@ -1,7 +1,8 @@
 /**
- * What a truncation leaves of a stream's tracking. The runs behind the truncation take with them what they hold of it,
- * and that may be the newest snapshot. So the segment that commits a truncation has a snapshot of its own: a tracker
- * sees to that for its stream, and here it is made for slot generations that were found as the store was opened.
+ * Preserves a stream's tracking across a truncation that recovery finds in the WAL. A truncation removes the newest
+ * runs and the tracking in them, perhaps including the newest snapshot. So the segment that commits a truncation must
+ * contain a new snapshot. Normally the stream's tracker supplies it. During recovery no tracker exists yet, so this
+ * file builds the snapshot.
  */
 import type { Announcer } from '../base/channels.ts';
 import { inSlices, visit } from '../base/slices.ts';
@@ -16,10 +17,10 @@ import { type LoadedTracking, loadTracking } from './tracking-loader.ts';
 import type { RecoveredFrame } from '../wal/recovered-frames.ts';
 import type { RecoveredLane } from '../wal/recovery.ts';
 
-/** Of slot generations that hold a truncation, by their sequence. */
+/** The snapshots for each slot generation that holds a truncation, by its sequence number. */
 export type TruncationSnapshots = ReadonlyMap<number, FlushJob['snapshots']>;
 
-/** Streams whose tracking is read at once: objects may be far away. */
+/** The number of streams whose tracking is read in parallel, to hide the latency of a remote object store. */
 const STREAMS_AT_ONCE = 16;
 /** The work that `inSlices` counts for looking at one frame. */
 const FRAME_COST = 0.25;
@@ -30,7 +31,7 @@ export interface TruncationSources {
   readonly announcer: Announcer;
 }
 
-/** Snapshots of the truncated streams, each as of the end of the slot generation that it is for. */
+/** Builds a snapshot for each truncated stream, as of the end of each slot generation in which it was truncated. */
 export async function snapshotsOfTruncations(
   sources: TruncationSources,
   ring: SharedArrayBuffer,
@@ -63,8 +64,8 @@ export async function snapshotsOfTruncations(
 }
 
 /**
- * Corrupt tracking must not keep the other streams from being opened. It is announced: the flush that follows shortens
- * the run that holds it.
+ * Returns `undefined` if the stream's tracking is corrupt, so that the store can still open. The error is announced
+ * now, because the flush that follows may truncate the corrupt run, and the loss would then go unnoticed.
  */
 async function load(
   { coordinator, segments, announcer }: TruncationSources,
@@ -79,7 +80,9 @@ async function load(
   }
 }
 
-/** The state at the end of each slot generation in which the stream is truncated. */
+/**
+ * Applies the stream's frames, and returns a snapshot for the end of each slot generation that truncates the stream.
+ */
 function replay(
   { state }: LoadedTracking,
   view: DataView,

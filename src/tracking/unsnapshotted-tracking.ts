@@ -1,6 +1,7 @@
 /**
- * What a stream's tracking has come to since its last snapshot, as opening the stream would have to read it: of each
- * run the last entry of each reference. Decides when a snapshot is the shorter way to say it.
+ * Measures the tracking that a stream has written since its last snapshot, and decides when a new snapshot is cheaper
+ * to read at opening. A run keeps only the last entry of each reference, so each reference counts once for each slot
+ * generation.
  */
 import { assert } from '../base/assert.ts';
 import { textBytes } from '../base/write-text.ts';
@@ -8,7 +9,7 @@ import { TRACKING_RUNS_MAX } from '../limits/limits.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../record/tracking-format.ts';
 import type { TrackingDebt } from './tracking-loader.ts';
 
-/** Type, length, and one or two values. */
+/** The size of an entry without its reference: the type, the length, and one value (consumer) or two (publisher). */
 const CONSUMER_BYTES = 10;
 const PUBLISHER_BYTES = 18;
 
@@ -16,17 +17,17 @@ export class UnsnapshottedTracking {
   #bytes: number;
   #runs: number;
   #wanted = false;
-  /** References that entries of the open slot generation name. */
+  /** The consumers and the publishers that have entries in the open slot generation. */
   #consumers: Set<string> | undefined;
   #publishers: Set<string> | undefined;
 
-  /** `debt` is what was found when the stream was opened. */
+  /** The argument is the tracking after the newest snapshot that was found when the stream was opened. */
   constructor({ bytes, runs }: TrackingDebt) {
     this.#bytes = bytes;
     this.#runs = runs;
   }
 
-  /** A consumer's entry entered the log. */
+  /** Called when a consumer's entry has entered the log. */
   stored(entry: TrackingEntry): void {
     assert(entry.type !== TRACKING_ENTRY.truncation, 'a truncation names no consumer');
     (this.#consumers ??= new Set()).add(entry.reference);
@@ -36,12 +37,12 @@ export class UnsnapshottedTracking {
     (this.#publishers ??= new Set()).add(reference);
   }
 
-  /** The next snapshot is due whatever it weighs. */
+  /** Makes the next snapshot due, whatever its size. */
   wantSnapshot(): void {
     this.#wanted = true;
   }
 
-  /** The open slot generation ends. Returns whether there is anything that a snapshot could replace. */
+  /** Called when the open slot generation ends. Returns whether a snapshot is forced or would replace any entries. */
   endSlotGeneration(): boolean {
     if (this.#consumers !== undefined || this.#publishers !== undefined) this.#count();
     return this.#bytes > 0 || this.#wanted;

@@ -1,16 +1,20 @@
-/** Limits the wait of calls that can do without the coordinator. An outage costs a whole store one wait. */
+/**
+ * Limits how long a call waits for a lookup that it can do without. Once one lookup has timed out or failed, later
+ * calls skip theirs until the coordinator answers again. So an outage makes a store wait once, not in every call.
+ */
 import { finishesWithin } from '../base/bounded-wait.ts';
 import { setImmediate } from '../base/event-loop.ts';
 import type { Timers } from '../base/timers.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 
-/** Milliseconds that a call waits, and between two attempts to find the end of an outage. */
+/** The milliseconds that a call waits for the coordinator. */
 const PATIENCE = 2_000;
+/** The milliseconds between two attempts to find out whether an outage has ended. */
 const PAUSE = 500;
 
 export class WaitLimit {
   readonly #timers: Timers;
-  /** How the present outage began. */
+  /** The cause of the current outage, or `undefined` if there is none. */
   #outage: string | undefined;
   #isStopped = false;
 
@@ -18,14 +22,19 @@ export class WaitLimit {
     this.#timers = timers;
   }
 
-  /** Without an answer, it tells `failed` why, which may throw, and resolves with `undefined`. */
+  /**
+   * Resolves with the result of `look`. If there is no answer, it calls `failed` with the cause and resolves with
+   * `undefined`. `failed` may throw to make the call reject instead.
+   */
   async ask<Found>(look: () => Promise<Found>, failed?: (cause: string) => void): Promise<Found | undefined> {
-    // Otherwise a loop of calls would keep the process from seeing the end of the outage.
+    // Yield to the event loop. Otherwise a loop of calls that all return at once would keep the process from ever
+    // receiving the answer that ends the outage.
     if (this.#outage !== undefined) await new Promise<void>((resolve) => setImmediate(resolve));
     let cause = this.#outage;
     if (cause === undefined) {
       const looking = look();
-      // The time that a burst of calls takes is not the coordinator's.
+      // Start the timer only after the caller's synchronous code has finished, so that a long burst of calls does not
+      // count as the coordinator's delay.
       await Promise.race([looking.catch(() => undefined), Promise.resolve()]);
       try {
         if (await finishesWithin(looking, PATIENCE, this.#timers)) return await looking;
@@ -42,7 +51,7 @@ export class WaitLimit {
     return undefined;
   }
 
-  /** No more attempts begin in the background, because a coordinator that closes would wait for them. */
+  /** Stops repeating lookups in the background, because closing the coordinator would have to wait for them. */
   stop(): void {
     this.#isStopped = true;
   }

@@ -1,4 +1,7 @@
-/** Erases the copies of waiting records that a deletion deadline forbids. */
+/**
+ * Erases the copies that `millrace/consume` made of waiting records. A stream's `deletionDeadline` promises that
+ * removed records leave the disk within that time, so its records must have no copies in another stream.
+ */
 import type { StreamCoordinator } from '../../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import { isIndexName } from '../../record/feed-definition.ts';
@@ -12,12 +15,16 @@ export async function eraseAll(stream: Stream, deadline: number): Promise<void> 
   await stream.trim((await rangeOf(stream)).nextOffset);
 }
 
+/** Lowers the stream's deletion deadline to the given milliseconds, unless it is already as short. */
 export async function shorten(stream: Stream, deletionDeadline: number): Promise<void> {
   if (deletionDeadline < (stream.config.deletionDeadline ?? Infinity))
     await stream.configure({ deletionDeadline: `${deletionDeadline}ms` });
 }
 
-/** Only reads. If the stream of any copy has a deadline, it returns the erasure of all that there are now. */
+/**
+ * Checks whether any of the copies came from a stream that has a deletion deadline. If so, returns a function that
+ * erases all copies that exist now. The check itself changes nothing.
+ */
 export async function findErasure(
   coordinator: StreamCoordinator,
   source: StreamDescription,
@@ -27,18 +34,19 @@ export async function findErasure(
   if (nextOffset === 0) return undefined;
   const origins = isIndexName(source.name) ? await originsOf(copies, nextOffset) : [source.streamId];
   let deadline = Infinity;
-  // After the range: once somebody has cleared the deadline, later copies are needed.
+  // The deadlines are read after the range of the copies. In the other order, somebody could clear the deadline in
+  // between, and the erasure would remove newer copies that are allowed and needed.
   for await (const page of pagesOfStreams(coordinator, origins))
     for (const { config } of page) deadline = Math.min(deadline, config.deletionDeadline ?? Infinity);
   if (deadline === Infinity) return undefined;
   return async () => {
-    // Also for the copies that are trimmed, but still on disk.
+    // Set the deadline even if there is nothing to trim, because copies that were trimmed earlier may still be on disk.
     await shorten(copies, deadline);
     if (firstOffset < nextOffset) await copies.trim(nextOffset);
   };
 }
 
-/** The ids of the streams that the copies before `to` were made of. */
+/** Returns the ids of the streams from which the copies below the offset `to` were taken. */
 async function originsOf(copies: Stream, to: number): Promise<number[]> {
   const ids = new Set<number>();
   for await (const batch of copies.readBatches({ to, onTrimmed: 'skip' }))

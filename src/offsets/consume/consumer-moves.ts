@@ -1,6 +1,10 @@
 /**
- * Flags the state of a consumer of `millrace/consume` when somebody else stores an offset under its name. The offset
- * alone cannot show that, because it may be the one that the consumer has stored (docs/internals/decisions/consume.md).
+ * Records that somebody else has stored an offset under the name of a consumer of `millrace/consume`, by setting the
+ * flag `moved` in the metadata of the consumer's copies stream. The consumer looks at the flag when it next starts. The
+ * offset alone cannot reveal a move, because it may equal the one that the consumer stored itself
+ * (docs/internals/decisions/consume.md).
+ *
+ * Flags are written in *rounds*, one round at a time. Each round covers all moves that were noted before it began.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { Turns } from '../../base/turns.ts';
@@ -12,33 +16,44 @@ import type { StreamContext } from '../../stream/context.ts';
 
 export class ConsumerMoves {
   readonly #parts: Pick<StreamContext, 'coordinator' | 'shared'>;
-  /** In a local store, by source, the names of the `copies` that may have no flag. */
+  /**
+   * The names of the copies streams that may not be flagged yet, by the id of their source. Unused in a shared store.
+   */
   readonly #unflagged = new Map<number, Set<string>>();
   /** By source, the references whose offsets were stored since the last round began. */
   #noted = new Map<number, Set<string>>();
-  /** A read loop stores under one name again and again, and the hash in this one would take most of that time. */
+  /**
+   * Caches the last name that `#copiesOf` built. A read loop stores offsets under one reference again and again, and
+   * hashing the reference for the name would take most of each call's time.
+   */
   #lastCopies = { sourceId: -1, reference: '', name: '' };
   readonly #turns = new Turns();
   #lastRound: Promise<void> | undefined;
-  /** Whether the last round has yet to begin. */
+  /** Whether `#lastRound` is queued but has not begun, so that it will still cover newly noted moves. */
   #isAhead = false;
 
   constructor(parts: Pick<StreamContext, 'coordinator' | 'shared'>) {
     this.#parts = parts;
   }
 
-  /** For the `copies` of each consumer that is found or starts. A shared store has to look every time. */
+  /**
+   * Called with the name of the copies stream when a consumer is found or starts, so that `note` knows the consumer. A
+   * shared store keeps no such list and always asks the coordinator, because other processes start consumers too.
+   */
   watch(name: string): void {
     if (!this.#parts.shared) add(this.#unflagged, sourceIdOf(name), name);
   }
 
-  /** For the same, once they are flagged or deleted. */
+  /** Undoes `watch` once the copies stream is flagged or deleted. */
   unwatch(name: string): void {
     const names = this.#unflagged.get(sourceIdOf(name));
     if (names?.delete(name) === true && names.size === 0) this.#unflagged.delete(sourceIdOf(name));
   }
 
-  /** A local store flags at once, and returns that work, if any. A shared store calls `flag` before it writes. */
+  /**
+   * Called for each stored offset. A store that is not shared starts to set the flag at once, if one is needed, and
+   * returns the promise of that. A shared store only notes the reference, and calls `flag` before it writes offsets.
+   */
   note(sourceId: number, reference: string): Promise<void> | undefined {
     const { shared } = this.#parts;
     const mayNeedFlag = shared || this.#unflagged.get(sourceId)?.has(this.#copiesOf(sourceId, reference)) === true;
@@ -47,7 +62,7 @@ export class ConsumerMoves {
     return shared ? undefined : this.flag();
   }
 
-  /** Resolves once the flags of all that were noted are durable. Calls share a round that has yet to begin. */
+  /** Resolves once the flags of all noted moves are durable. Calls share a round as long as it has not begun. */
   flag(): Promise<void> | undefined {
     if (this.#noted.size > 0 && !this.#isAhead) {
       this.#isAhead = true;
@@ -78,7 +93,7 @@ export class ConsumerMoves {
     for (const name of names) this.unwatch(name);
   }
 
-  /** The coordinator still takes this while the store closes and writes its last offsets. */
+  /** Calls the coordinator directly, which still works while the store is closing and writes its last offsets. */
   async #setFlag({ streamId }: StreamDescription): Promise<void> {
     await this.#parts.coordinator.configureStream(streamId, ({ metadata, ...settings }) =>
       configOf({ metadata: { ...metadata, [MOVED_KEY]: true } }, settings),

@@ -1,4 +1,8 @@
-/** Ties the streams of `millrace/consume` to their sources, whether or not the consumer runs. */
+/**
+ * Keeps the hidden streams of the consumers of `millrace/consume` consistent with their sources, whether or not a
+ * consumer is running. It deletes them with their source, erases their copies when the source gets a deletion deadline,
+ * and adds their waiting records to lags. An *orphan* is such a stream whose source has been deleted.
+ */
 import { systemRandom } from '../../base/random.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
 import { unlessCoded } from '../../coordinator/expiry-markers.ts';
@@ -31,24 +35,31 @@ import { eraseAll, findErasure, shorten } from './consumer-copies.ts';
 import { ConsumerMoves } from './consumer-moves.ts';
 import type { StoreStreams } from '../../stream/store-streams.ts';
 
-/** Milliseconds between two looks for the answer of an instance elsewhere, and after which it counts as crashed. */
+/** `answersQuestion` checks for an answer at this interval, in milliseconds. */
 const ANSWER_INTERVAL = 250;
+/** A consumer that has not answered within this many milliseconds counts as crashed. */
 const ANSWER_PATIENCE = 5_000;
-/** A tombstone only has to outlast one reading of the state. */
+/**
+ * The settings of both hidden streams. Tombstones are kept for only ten minutes, because they merely have to last while
+ * a starting consumer reads its state once.
+ */
 const CONFIG: StreamConfig = {
   ...HIDDEN_STREAM_CONFIG,
   cleanup: 'compact',
   keyCompaction: { tombstoneRetention: 600_000 },
 };
 
-/** When the streams of consumers are repaired. */
+/**
+ * Why `repair` runs: the store is opening, background retention is making a round, or the user has asked for a full
+ * pass.
+ */
 export type Occasion = 'opening' | 'round' | 'request';
 type Edit = () => Promise<void>;
 
 export interface RepairHost {
-  /** Makes the change now, or has it made later. */
+  /** Runs a function that changes the store. The host may postpone it. */
   edit(change: Edit): Promise<void>;
-  /** For what concerns one consumer, and so must not stop the repair of the others. */
+  /** Reports an error that concerns only one consumer, and so must not stop the repair of the others. */
   failed(error: unknown): void;
 }
 
@@ -63,7 +74,10 @@ export class ConsumerStates implements ConsumerTies {
   readonly #streams: () => StoreStreams;
   /** The ids of the streams that the program has opened, if their names could be default ones for dead letters. */
   readonly #opened = new Set<number>();
-  /** A crash, or a release without these streams, may have deleted only their source, or given only it a deadline. */
+  /**
+   * Whether `repair` may have work. A crash, or an older release that does not know the hidden streams, may have
+   * deleted a source and left its hidden streams, or given it a deletion deadline and left its copies.
+   */
   #mayHaveOrphans = false;
 
   constructor(parts: Parts, streams: () => StoreStreams) {
@@ -72,7 +86,7 @@ export class ConsumerStates implements ConsumerTies {
     this.moves = new ConsumerMoves(parts);
   }
 
-  /** Creates the stream if there is none. */
+  /** Opens a consumer's state stream or copies stream, and creates it if it is missing. */
   async open(sourceId: number, reference: string, part: ConsumerPart): Promise<Stream> {
     const name = prefixOf(sourceId, reference) + part;
     this.areKnown = true;
@@ -85,12 +99,15 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
-  /** Unlike an opening by the program, this does not keep the stream from being deleted with its source. */
+  /**
+   * Opens a consumer's stream for dead letters. Unlike `store.stream()`, this does not count as a use by the program,
+   * so the stream can still be deleted with the consumer's source if it stays empty.
+   */
   async openDeadLetters(name: string, options: OpenStreamOptions): Promise<Stream> {
     return this.#streams().open(name, options);
   }
 
-  /** For each opening by the program. */
+  /** Called whenever the program opens a stream, so that a stream for dead letters that it uses is never deleted. */
   noteOpening<Opened extends Stream | undefined>(name: string, opening: Promise<Opened>): Promise<Opened> {
     if (!name.startsWith(DEAD_LETTER_PREFIX)) return opening;
     return opening.then((stream) => {
@@ -123,7 +140,8 @@ export class ConsumerStates implements ConsumerTies {
       if (summary === undefined) continue;
       const { reference, deadLetters, deadLetter, nextRetryAt, lastError } = summary;
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
-      // The next start drops the waiting records after an offset that was moved back, and all if it was moved forward.
+      // Predict what the consumer will do at its next start. If its offset was moved back, it drops the waiting records
+      // after that offset. If the offset was moved forward, it drops all of them.
       const isForward = offset > summary.offset && offset >= (summary.finished?.end ?? 0);
       const waiting = isForward ? 0 : Math.min(summary.waiting, offset + 1);
       const isRewound = offset === summary.offset && moved.has(`${prefixOf(sourceId, reference)}copies`);
@@ -145,7 +163,10 @@ export class ConsumerStates implements ConsumerTies {
     return [...all.values()].sort((left, right) => (left.reference < right.reference ? -1 : 1));
   }
 
-  /** The records beyond the summary's offset that have yet to run. `lag` counts all beyond the stored `offset`. */
+  /**
+   * Counts the records after the summary's offset that the consumer has yet to finish. A consumer finishes records out
+   * of order, so this can be less than `lag`, which counts every record after the stored `offset`.
+   */
   async #unfinished(
     sourceId: number,
     summary: ConsumerSummary,
@@ -158,7 +179,8 @@ export class ConsumerStates implements ConsumerTies {
     const range =
       feedEnd === undefined ? await unlessGone(this.#rangeOf(sourceId), undefined) : { nextOffset: feedEnd, epoch };
     if (range === undefined || range.epoch !== epoch) return lag;
-    // Some of the finished records may have been removed since.
+    // Some finished records may have been removed from the source, and so from `lag`. Subtracting them all could give
+    // too little, so the result is bounded from below by the records that are known to be unfinished.
     return Math.min(lag, Math.max(lag - records, unfinished, 1 + Math.max(0, range.nextOffset - end)));
   }
 
@@ -198,10 +220,11 @@ export class ConsumerStates implements ConsumerTies {
   }
 
   async forget(sourceId: number, reference: string, deleteOffset: () => Promise<unknown>): Promise<boolean> {
-    // If this fails, the consumer finds its offset gone when it starts.
+    // If the listing fails, the state stays. The consumer then notices at its next start that its offset was deleted.
     const streams = (await this.#list(prefixOf(sourceId, reference)).catch(unlessCoded)) ?? [];
     if (streams.length === 0) return false;
-    // An offset without its state would pass over the waiting records. A running consumer may store one in between.
+    // Delete the offset first: if a crash left the offset without the state, the consumer would skip its waiting
+    // records. Delete it again afterwards, because a running consumer may have stored a new one in between.
     await deleteOffset();
     await this.#delete(streams);
     await deleteOffset();
@@ -225,7 +248,10 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
-  /** Only a stream of the default name goes, and only if nobody has opened, written, configured or consumed it. */
+  /**
+   * Deletes the stream for dead letters of a consumer whose source is gone. It does so only if the stream has the
+   * default name, and nobody has opened, written, configured or consumed it.
+   */
   async #deleteUnusedDeadLetters(stateName: string, sourceName: string): Promise<void> {
     const streams = this.#streams();
     const summary = await this.#summary(stateName);
@@ -233,19 +259,23 @@ export class ConsumerStates implements ConsumerTies {
     const source = sourceName.startsWith(INDEX_NAME_PREFIX) ? sourceName.slice(INDEX_NAME_PREFIX.length) : sourceName;
     const name = deadLetterNameOf(source, summary.reference);
     if (name !== (summary.deadLetter ?? name)) return;
-    // A stream and a feed of one name share it.
+    // A stream and a feed with the same name have the same default stream for dead letters. Keep it if either exists.
     const [dead, ...namesakes] = await Promise.all(
       [name, source, INDEX_NAME_PREFIX + source].map((each) => this.#parts.coordinator.findStream(each)),
     );
     if (dead === undefined || namesakes.some((found) => found !== undefined)) return;
     if (Object.keys({ ...dead.config.retention, ...dead.config.metadata }).length > 0) return;
     if ((await this.#list(consumerPrefixOf(dead.streamId))).length > 0) return;
-    // One that is older than its source was not created by the consumer.
+    // Stream ids rise, so a stream with a lower id than the source existed before it, and the consumer did not create
+    // it.
     if (this.#opened.has(dead.streamId) || dead.streamId < sourceIdOf(stateName)) return;
     await streams.deleteEmptied([dead], 'unwritten');
   }
 
-  /** Deletes orphans and erases forbidden copies. Rounds rest after their first success. */
+  /**
+   * Deletes orphans, and erases the copies that a deletion deadline forbids. After a background round has succeeded,
+   * later rounds do nothing until `#mayHaveOrphans` is set again.
+   */
   async repair(occasion: Occasion, host: RepairHost): Promise<void> {
     if (!(occasion === 'request' && this.areKnown) && !this.#mayHaveOrphans) return;
     const { coordinator } = this.#parts;
@@ -268,7 +298,11 @@ export class ConsumerStates implements ConsumerTies {
     }
   }
 
-  /** A feed's copies have to be read. Opening waits for that only if a deadline is known to have reached them. */
+  /**
+   * Returns a function that erases the copies, if a deletion deadline forbids them. For a feed, finding out means
+   * reading all copies to learn which streams they came from. To keep opening the store fast, that is done at opening
+   * only if the copies stream already has a deadline itself.
+   */
   async #findErasure(
     source: StreamDescription,
     copies: StreamDescription,
@@ -283,7 +317,10 @@ export class ConsumerStates implements ConsumerTies {
     return found && findErasure(coordinator, source, found.handle);
   }
 
-  /** Retention must not delete a stream together with records that a consumer has begun or put aside. */
+  /**
+   * Filters out the streams of which a consumer has waiting or unfinished records, because retention must not delete
+   * those streams.
+   */
   async withoutWaiting(streams: readonly StreamDescription[]): Promise<StreamDescription[]> {
     const free = new Map(streams.map((stream) => [stream.streamId, stream]));
     for (const { name } of await this.#list(CONSUMER_NAME_PREFIX, 'state')) {
@@ -294,7 +331,10 @@ export class ConsumerStates implements ConsumerTies {
     return [...free.values()];
   }
 
-  /** Erases twice: a crash must not leave copies under the deadline, and a consumer may write some in between. */
+  /**
+   * Erases the copies both before and after `configure` sets the deadline. The first erasure ensures that a crash
+   * cannot leave the deadline set and the copies in place. The second removes copies that a consumer wrote in between.
+   */
   async shortenDeadline(before: StreamDescription, deadline: number, configure: () => Promise<void>): Promise<void> {
     // In a shared store, only the coordinator knows whether another process has started a consumer.
     if (this.areKnown || this.#parts.shared) {
@@ -303,7 +343,8 @@ export class ConsumerStates implements ConsumerTies {
       await configured.finally(() => this.shortening.delete(before.streamId));
     } else await configure();
     await this.#eraseCopies(before, deadline).catch((error: unknown) => {
-      // The deadline is set, and the next writer repairs the rest.
+      // Closing is no failure here: the deadline is set, and `repair` erases the remaining copies when the store is
+      // next opened for writing.
       if (!isMillraceError(error, 'ERR_MILLRACE_CLOSED')) throw error;
     });
   }
@@ -322,7 +363,8 @@ export class ConsumerStates implements ConsumerTies {
     for (const { name: copiesName } of related) {
       const copies = (await this.#streams().findIndex(copiesName))?.handle;
       if (copies === undefined) continue;
-      // A stream that had a deadline has no live copies.
+      // If the stream already had a deadline, no live copies of its records exist. Trimmed copies may still be on disk,
+      // so only the deadline of the copies stream is shortened.
       await unlessGone((config.deletionDeadline === undefined ? eraseAll : shorten)(copies, deadline), undefined);
     }
   }
@@ -340,7 +382,9 @@ export class ConsumerStates implements ConsumerTies {
     return streams.filter(({ name }) => name.endsWith(part));
   }
 
-  /** The states go first, because they point at the copies. */
+  /**
+   * Deletes the state streams before the copies streams, so that a crash leaves no state that points at missing copies.
+   */
   async #delete(streams: readonly StreamDescription[]): Promise<void> {
     for (const part of ['state', 'copies']) {
       const some = streams.filter(({ name }) => name.endsWith(part));
@@ -353,8 +397,9 @@ export class ConsumerStates implements ConsumerTies {
 }
 
 /**
- * Asks whether a process of a shared store runs a consumer, as a newcomer does (products/consume/instances.ts). A
- * running instance clears the metadata of its state, the stream with this id.
+ * Finds out whether any process of a shared store is running the consumer whose state stream has this id. It writes a
+ * random *question* into the metadata of that stream, and a running consumer answers by clearing it. A starting
+ * consumer asks in the same way (products/consume/instances.ts).
  */
 async function answersQuestion({ coordinator, timers, closing }: StreamContext, streamId: number): Promise<boolean> {
   const { config } = await coordinator.configureStream(streamId, ({ metadata, ...settings }) =>

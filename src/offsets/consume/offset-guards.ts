@@ -2,20 +2,24 @@ import { termsOf } from '../../errors/feed-names.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 
 export interface OffsetGuard {
-  /** Of the guarded stream. */
+  /** The name of the guarded stream. */
   readonly name: string;
-  /** Whether a handler runs for that record. */
+  /** Whether the consumer's handler is processing the record at this offset right now. */
   isHandling(offset: number): boolean;
 }
 
 /**
- * The offsets that only a running consumer of `millrace/consume` may store. After a crash, one that its handler has
- * stored would look like an operator's move, which drops waiting records.
+ * Keeps other code from storing an offset under the name of a running consumer of `millrace/consume`. That includes the
+ * consumer's own handler: after a crash, an offset that the handler stored would look like a move by an operator, and
+ * the consumer would drop its waiting records.
  */
 export class OffsetGuards {
   readonly #guards = new Map<string, OffsetGuard>();
 
-  /** Guards one offset or all, until the result is called. */
+  /**
+   * Guards the consumer against storing the offset `only`, or any offset if `only` is undefined. Returns a function
+   * that removes the guard.
+   */
   add(streamId: number, reference: string, only: number | undefined, guard: OffsetGuard): () => void {
     const key = keyOf(streamId, reference, only);
     this.#guards.set(key, guard);
@@ -24,7 +28,10 @@ export class OffsetGuards {
     };
   }
 
-  /** True for a record that is being handled, whose progress the consumer stores itself. Throws for a move. */
+  /**
+   * Returns true if `storeOffset` should do nothing, because the handler is processing that record and the consumer
+   * will store the progress itself. Throws for any other guarded offset, and returns false for an unguarded one.
+   */
   ignores(streamId: number, reference: string, offset: number): boolean {
     if (this.#guards.size === 0) return false;
     const refusal = this.refusal(streamId, reference, offset);
@@ -32,7 +39,7 @@ export class OffsetGuards {
     return this.#find(streamId, reference, offset).length > 0;
   }
 
-  /** What `ignores` would throw. */
+  /** Returns the error that `ignores` would throw, if any. */
   refusal(streamId: number, reference: string, offset: number): MillraceError | undefined {
     const guards = this.#find(streamId, reference, offset);
     if (guards[0] === undefined || guards.some((guard) => guard.isHandling(offset))) return undefined;

@@ -1,18 +1,21 @@
 /**
- * Keeps a stream's consumer offsets in call order while batches with offsets are on their way to the coordinator: what
- * is stored after a batch, under one of its references, waits for the batch to end.
+ * Keeps a stream's consumer offsets in call order while batches with offsets are on their way to the coordinator. Each
+ * such batch has a *hold*. If a consumer that a batch names stores another offset, that offset waits in the hold until
+ * the batch has been applied or refused.
  */
 import { Signal } from '../../base/signal.ts';
 
-/** `undefined` means removed. */
+/** Offsets by reference. A value of `undefined` means that the consumer was deleted. */
 type Changes = Map<string, number | undefined>;
 
-/** A batch from the call of its commit until its end. */
+/** The hold of one batch. It lasts from the call of `commit` until the batch is applied or refused. */
 export interface OffsetHold {
   readonly offsets: ReadonlyMap<string, number>;
-  /** Stored after this batch, and before the next one with the same reference. */
+  /**
+   * The offsets that wait for this batch. Each was stored after it, and before the next batch with the same consumer.
+   */
   readonly later: Changes;
-  /** Position among all holds of the stream. */
+  /** The sequence number of this hold among all holds of the stream. */
   readonly turn: number;
   readonly ended: Signal;
 }
@@ -34,7 +37,10 @@ export class HeldOffsets {
     return this.#holds.some(({ offsets }) => offsets.has(reference));
   }
 
-  /** What the last batch with that reference stores, or what waits behind it. */
+  /**
+   * Returns the consumer's newest offset in any hold: the one that waits for the last batch that names the consumer, or
+   * else that batch's own.
+   */
   latest(reference: string): number | undefined {
     const hold = this.#holds.findLast(({ offsets }) => offsets.has(reference));
     return hold && (hold.later.has(reference) ? hold.later : hold.offsets).get(reference);
@@ -47,14 +53,20 @@ export class HeldOffsets {
     return hold;
   }
 
-  /** Keeps an offset behind the last batch before `turn` that has its reference. False when there is none. */
+  /**
+   * Makes an offset wait for the last batch before `turn` that names the same consumer. Returns false if there is no
+   * such batch.
+   */
   keep(reference: string, offset: number | undefined, turn: number): boolean {
     const hold = this.#holds.findLast((each) => each.turn < turn && each.offsets.has(reference));
     hold?.later.set(reference, offset);
     return hold !== undefined;
   }
 
-  /** Returns the offsets that wait for no batch any more; `undefined` when the hold has ended before. */
+  /**
+   * Ends a hold, and returns those of its waiting offsets that no earlier batch still holds back. Returns `undefined`
+   * if the hold has already ended.
+   */
   end(hold: OffsetHold): Changes | undefined {
     const index = this.#holds.indexOf(hold);
     if (index < 0) return undefined;
@@ -63,7 +75,10 @@ export class HeldOffsets {
     return new Map([...hold.later].filter(([reference, offset]) => !this.keep(reference, offset, hold.turn)));
   }
 
-  /** Resolves when nothing that waits now does so any more; `undefined` when nothing does. */
+  /**
+   * Resolves when all offsets that are waiting now, or only those of `reference`, have been released. Returns
+   * `undefined` if none is waiting.
+   */
   released(reference?: string): Promise<unknown> | undefined {
     const last = this.#holds.findLastIndex(({ later }) =>
       reference === undefined ? later.size > 0 : later.has(reference),
@@ -71,7 +86,7 @@ export class HeldOffsets {
     return last < 0 ? undefined : Promise.all(this.#holds.slice(0, last + 1).map(({ ended }) => ended.wait()));
   }
 
-  /** Oldest first. */
+  /** Returns all waiting offsets, oldest first. */
   waiting(): [string, number | undefined][] {
     return this.#holds.flatMap(({ later }) => [...later]);
   }

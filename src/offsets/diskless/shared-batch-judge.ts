@@ -1,4 +1,8 @@
-/** A batch of a store without a WAL: it enters the ring unjudged, and the coordinator decides at the commit. */
+/**
+ * The judge of a batch in a store without a WAL. The batch enters the ring unchecked, because only the coordinator
+ * knows where streams end. The coordinator checks the conditions when the flush commits, and this class turns its
+ * answer into the batch's result or error.
+ */
 import type { BatchAppend, BatchJudge, NamedStreamState, WriteTracking } from '../../append/atomic-batch.ts';
 import { offsetConflict } from '../../append/expected-offset.ts';
 import { AssertionError, required } from '../../base/assert.ts';
@@ -23,18 +27,21 @@ interface Part {
   offsets: ReadonlyMap<string, number> | undefined;
 }
 
-/** As an expected offset: the batch's conditions contradict each other. */
+/**
+ * An expected offset that no stream can have. It makes the coordinator refuse a batch whose conditions contradict each
+ * other.
+ */
 const NEVER = -1;
 
 export class SharedBatchJudge implements BatchJudge, LocalBatch {
   /** Offsets are not written to the ring, but count towards the size limit as they do with a WAL. */
   readonly trackingBytes: number = 0;
-  /** Its streams and offsets. */
+  /** The number of the batch's streams plus the number of its consumer offsets. */
   readonly entries: number;
   parts: readonly LocalPart[] = [];
   readonly #slotGeneration: SharedSlotGeneration;
   readonly #parts = new Map<NamedStreamState, Part>();
-  /** `before`: records of the batch's earlier appends to the stream. */
+  /** The batch's appends. `before` counts the records that earlier appends of this batch add to the same stream. */
   readonly #appends: readonly { part: Part; before: number; expectedOffset: number | undefined }[];
   readonly #holds: BatchedOffsetsHold[] = [];
   #answer: BatchAnswer | undefined;
@@ -65,7 +72,10 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
     if (this.#firstWithoutRecords() !== undefined) this.trackingBytes += trackingFrameBytes(0);
   }
 
-  /** Its offsets on a stream are kept in order with those that are stored outside it. */
+  /**
+   * Takes the hold that keeps the batch's offsets on one stream in call order with offsets stored outside the batch.
+   * The judge ends the hold when the batch is decided.
+   */
   keepInOrder(hold: BatchedOffsetsHold): void {
     this.#holds.push(hold);
   }
@@ -77,7 +87,8 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
 
   placed(_firstOffsets: readonly number[], writeTracking: WriteTracking): void {
     if (this.#parts.size === 0) return;
-    // A slot generation without a frame would never be flushed. The flush drops this one.
+    // A batch with only offsets writes no frame, and a slot generation without a frame would never be flushed. So write
+    // an empty tracking frame, which the flush drops.
     const stream = this.#firstWithoutRecords();
     if (stream !== undefined) writeTracking(stream, frameContent([]));
     this.parts = Array.from(this.#parts.values(), ({ stream, records, expectedOffset, offsets }) => {

@@ -1,7 +1,20 @@
 /**
- * Consumers and publishers of a stream without a WAL: the coordinator keeps them, for all processes that share it.
- * Stored offsets gather here, last write wins; publishers move with the commit of their records, which compares before
- * it sets.
+ * The tracker of one stream in a store without a WAL. The coordinator keeps the offsets and last ids for all processes
+ * that share the store, and this class buffers the latest offset of each consumer. A publisher's last id advances with
+ * the commit of its records, and only if the coordinator still has the id that this process expected. If not, another
+ * process has published under the same name, which is a *conflict*.
+ *
+ * A buffered offset reaches the coordinator seconds after its call. So each write carries the time of the call, and the
+ * database orders the writes of different processes by that time, on its own clock
+ * (`consumer_stamps` in docs/internals/formats/postgres.md). These designs were rejected:
+ *
+ * - Writing each offset at once would make every `storeOffset` a transaction, and let it fail in an outage.
+ * - Letting the higher offset win would undo steps back.
+ * - Comparing with the value that this process last saw cannot tell whether another process wrote before the call or
+ *   after it.
+ *
+ * A *refusal* is an error with which the coordinator rejects an offset, as for too many consumers. The call that stored
+ * the offset may have resolved long before, so the refusal is kept for the consumer's next call or for `flush`.
  */
 import { addIds } from '../../publishers/refused-ids.ts';
 import { required } from '../../base/assert.ts';
@@ -23,25 +36,32 @@ import { TRACKING_MIN_INTERVAL } from '../tracking-policy.ts';
 import type { ConsumerPosition, Duplicate, IdRange, StreamReferences } from '../../tracking/stream-references.ts';
 import { Turns } from '../../base/turns.ts';
 
-/** Refusals that nobody has asked for; the oldest is forgotten first. */
+/** The most refusals that are kept for later calls. Beyond that, the oldest one that no call waits for is dropped. */
 const REFUSALS_REMEMBERED = 1_000;
 
+/** When `store` was called for an offset, and whether the caller waits until the offset is durable. */
 type Call = NonNullable<ReturnType<OffsetCalls['get']>>;
 
 export interface SharedReferencesHost {
   readonly coordinator: OffsetCoordinator & PublisherCoordinator;
   readonly clock: Clock;
-  /** Without it, publishers go by what they remember. */
+  /**
+   * What the tracker needs to ask the coordinator for current last ids. Without it, publishers rely on the ids in
+   * memory.
+   */
   readonly lastIdLookups?: LastIdLookupsHost;
-  /** Offsets are written this often at most; after a rest of that length, sooner. Milliseconds. */
+  /**
+   * The milliseconds between two writes of buffered offsets. If the last write is already that long ago, a new offset
+   * waits only for `TRACKING_MIN_INTERVAL`.
+   */
   readonly maxInterval: number;
-  /** Calls back after some milliseconds, unless cancelled. */
+  /** Calls `callback` after the delay. Returns a function that cancels the timer. */
   readonly later: (milliseconds: number, callback: () => void) => () => void;
-  /** A write that nobody waits for has failed, and will be repeated. */
+  /** Reports the failure of a background write. After an outage, the tracker repeats the write. */
   readonly failed?: (error: unknown) => void;
   /**
-   * A publisher's records entered the open slot generation. `previousId`: the id before them, as far as this process
-   * knows.
+   * Called when a publisher's records have entered the open slot generation, so that its commit advances the
+   * publisher's last id. `previousId` is the last id before these records, as far as this process knows.
    */
   readonly addPendingId: (
     reference: string,
@@ -50,17 +70,17 @@ export interface SharedReferencesHost {
     offset: number,
     records: number,
   ) => void;
-  /** Offsets reach the coordinator only after this, also those of a batch. */
+  /** The tracker awaits this before any offsets go to the coordinator, including those of a batch. */
   readonly beforeWrite?: () => Promise<void> | undefined;
-  /** What `stats` or `isBuffering` say may have changed. */
+  /** Tells the host that the result of `stats` or `isBuffering` may have changed. */
   readonly changed?: () => void;
 }
 
-/** The offsets that one batch stores on one stream. */
+/** Keeps the offsets that one batch stores on one stream in call order with the stream's other offsets. */
 export interface BatchedOffsetsHold {
   /** Resolves once nothing that was stored before the batch can overwrite its offsets. */
   prepare(): Promise<void>;
-  /** Only the first call counts. */
+  /** Releases the offsets that waited for the batch. Calls after the first do nothing. */
   end(isApplied: boolean): void;
 }
 
@@ -68,29 +88,37 @@ export class SharedReferences implements StreamReferences {
   readonly #streamId: number;
   #lookups: LastIdLookups | undefined;
   readonly #host: SharedReferencesHost;
-  /** Stored and not with the coordinator yet; `undefined` means removed. */
+  /** The buffered offsets. A value of `undefined` means that the consumer was deleted. */
   #pending = new Map<string, number | undefined>();
-  /** On their way to the coordinator, which may have them or not. */
+  /** The offsets of the write in progress. The coordinator may or may not have applied them yet. */
   #underWay: ReadonlyMap<string, number | undefined> = new Map();
-  /** The calls of the offsets that are pending or under way, and of those that are held. */
+  /**
+   * The call that stored each offset in `#pending` or `#underWay`. `#heldCalls` has the same for the offsets in
+   * `#held`.
+   */
   readonly #calls = new Map<string, Call>();
   readonly #heldCalls = new Map<string, Call>();
   /** The coordinator's offsets as last listed, with this process's writes since. */
   #known = new Map<string, number>();
-  /** The last lookup of `refresh`, unless it has failed. */
+  /** The time and the result of the last lookup that `refresh` made. A failed lookup is not kept. */
   #refreshed: { readonly at: number; readonly found: Promise<unknown> } | undefined;
   readonly #held = new HeldOffsets();
   /** Calls of `store` whose offset is being checked. */
   readonly #checking = new Set<Promise<unknown>>();
-  /** By reference, the last of them. Checks end in any order, and offsets are taken in that of their calls. */
+  /**
+   * Each consumer's latest call in `#checking`. Checks finish in any order, so each call waits for the one before it to
+   * keep the offsets in call order.
+   */
   readonly #lastChecking = new Map<string, Promise<unknown>>();
   #pendingSince = 0;
   readonly #writing = new Turns();
   #writtenAt: number;
   #cancelTimer: (() => void) | undefined;
-  /** Why offsets of the last refused write were refused: whoever stores under the same reference is told. */
+  /**
+   * The refusals that have not been reported yet, by reference. The next `store` for that consumer throws its refusal.
+   */
   readonly #refusals = new Map<string, MillraceError>();
-  /** How many wait for a write under a reference. */
+  /** The number of calls that are waiting for their offset to become durable, by reference. */
   readonly #watched = new Map<string, number>();
   readonly #loading = new Map<string, Promise<void>>();
   readonly #publishers = new Map<string, LastPublished>();
@@ -115,12 +143,13 @@ export class SharedReferences implements StreamReferences {
   }
 
   async tracked(): Promise<TrackedOffsets> {
-    // As it is now: what is stored while the coordinator answers may lie beyond the end that it tells.
+    // Copy the unwritten offsets before the query. An offset that is stored during the query may lie beyond the end of
+    // the stream that the query returns.
     const unwritten = this.#unwritten();
     const deltas = this.#deltas;
     const options = { belowStart: true, unwritten: callsOf(unwritten, this.#heldCalls, this.#calls) };
     const { superseded, ...stored } = await this.#host.coordinator.trackedOffsets(this.#streamId, options);
-    // The listing may be older than a write that finished meanwhile.
+    // Keep `#known` if a write finished during the query, because the listing may not include that write.
     if (deltas === this.#deltas) this.#known = new Map(stored.offsets);
     this.trimmed(stored.firstOffset);
     const current = new Map(unwritten);
@@ -136,7 +165,8 @@ export class SharedReferences implements StreamReferences {
   ): Promise<void> {
     const { turn } = this.#held;
     const call = { at: systemClock.monotonic(), isDurable: durable };
-    // Watched in the step that takes it: `discard` tells only those who watch.
+    // `take` buffers the offset and calls `#watch` in one synchronous step. `discard` reports a dropped offset only to
+    // calls that watch, so it must not run between the two.
     const take = (verdict?: unknown): (() => void) | undefined => {
       this.#tell(reference);
       call.isDurable ||= verdict === 'durable' || (offset !== undefined && offset < (this.#latest(reference) ?? 0));
@@ -167,7 +197,8 @@ export class SharedReferences implements StreamReferences {
     const { clock, maxInterval, lastIdLookups } = this.#host;
     return lastIdLookups?.waitLimit.ask(() => {
       const at = clock.monotonic();
-      // The offsets that other processes buffer may be as old.
+      // A listing is reused for `maxInterval`. A newer one would not be exact either, because other processes buffer
+      // their offsets for just as long.
       if (this.#refreshed === undefined || at - this.#refreshed.at >= maxInterval)
         this.#refreshed = { at, found: this.#listBeside(look) };
       return this.#refreshed.found as Promise<Found>;
@@ -181,7 +212,8 @@ export class SharedReferences implements StreamReferences {
       throw error;
     });
     if (deltas === this.#deltas) return found;
-    // Either may be the later offset. The higher one can only make a step durable without need.
+    // A write finished during the listing, so either the listed or the known offset may be the newer one. Keep the
+    // higher: at worst, a step forward is then mistaken for a step back and written at once.
     for (const [reference, offset] of offsets)
       this.#known.set(reference, Math.max(offset, this.#known.get(reference) ?? 0));
     return found;
@@ -215,7 +247,10 @@ export class SharedReferences implements StreamReferences {
     });
   }
 
-  /** A batch is to store these offsets, after all that were stored so far and before all to come. */
+  /**
+   * Reserves a batch's place in the call order: its offsets apply after all offsets that were stored so far, and before
+   * all later ones.
+   */
   hold(offsets: ReadonlyMap<string, number>): BatchedOffsetsHold {
     const hold = this.#held.hold(offsets);
     const checks = [...this.#checking];
@@ -234,7 +269,8 @@ export class SharedReferences implements StreamReferences {
     const later = this.#held.end(hold);
     if (later === undefined) return;
     if (isApplied) {
-      // What waited for an earlier batch of the same commit is overtaken.
+      // Drop these consumers' buffered offsets. An earlier batch of the same commit released them, so they are older
+      // than this batch's offsets.
       for (const reference of hold.offsets.keys()) this.#pending.delete(reference);
       applyOffsets(this.#known, hold.offsets);
       this.#deltas += 1;
@@ -251,12 +287,15 @@ export class SharedReferences implements StreamReferences {
     this.#pending.set(reference, offset);
   }
 
-  /** Oldest first. */
+  /** Returns the changes that the coordinator may not have yet, oldest first. */
   #unwritten(): [string, number | undefined][] {
     return [...this.#underWay, ...this.#pending, ...this.#held.waiting()];
   }
 
-  /** Writes what has gathered; resolves when it is durable. A stream that was deleted meanwhile has nothing to keep. */
+  /**
+   * Writes the buffered offsets, and resolves when they are durable. Rejects with a refusal that has not been reported,
+   * except that of a deleted stream, whose offsets no longer matter.
+   */
   async flush(): Promise<void> {
     const released = this.#held.released();
     if (released !== undefined) await released;
@@ -271,7 +310,10 @@ export class SharedReferences implements StreamReferences {
     }
   }
 
-  /** Rejects when the coordinator could not be reached; refusals are noted by reference. */
+  /**
+   * Writes the buffer. Rejects if the coordinator cannot be reached. A refusal does not reject, but goes into
+   * `#refusals`.
+   */
   #writeNow(): Promise<void> {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -279,8 +321,9 @@ export class SharedReferences implements StreamReferences {
   }
 
   /**
-   * Keeps the refusal of a write under `reference` until all who wait for one have seen it: whoever comes first must
-   * not take it away from another, who would believe his offset stored.
+   * Registers a call that waits for the consumer's offset to be written, and returns a function that unregisters it. A
+   * refusal is kept until every such call has seen it. If the first call removed the refusal, the others would report
+   * success.
    */
   #watch(reference: string): () => void {
     this.#watched.set(reference, (this.#watched.get(reference) ?? 0) + 1);
@@ -351,14 +394,17 @@ export class SharedReferences implements StreamReferences {
     this.#host.changed?.();
   }
 
-  /** The publisher has reached that id, perhaps through another process. */
+  /** Records that the publisher has committed this id, perhaps in another process. A higher id in memory stays. */
   advance(reference: string, lastPublished: LastPublished): void {
     const known = this.#publishers.get(reference);
     if (known !== undefined && known.publishingId <= lastPublished.publishingId)
       this.#publishers.set(reference, lastPublished);
   }
 
-  /** Records of the publisher are refused, and so must be those in flight behind them. `skipped` ascends. */
+  /**
+   * Records a conflict: the coordinator refused some of the publisher's records, so its later records that are still in
+   * flight must be refused too. `skipped` lists, in ascending order, the ids that the other process used or skipped.
+   */
   noteConflict(reference: string, skipped: readonly number[]): void {
     const gaps = this.#conflicts?.get(reference) ?? [];
     (this.#conflicts ??= new Map()).set(reference, addIds(gaps, skipped));
@@ -375,7 +421,7 @@ export class SharedReferences implements StreamReferences {
     this.#host.changed?.();
   }
 
-  /** Forgets what has not been written; whoever waits for it is told. */
+  /** Drops the buffered offsets without writing them. Calls that wait for one of them reject. */
   discard(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -387,7 +433,10 @@ export class SharedReferences implements StreamReferences {
     this.#host.changed?.();
   }
 
-  /** The log starts at `firstOffset` now. */
+  /**
+   * Called with the current log start. Drops from `#known` the consumers that the coordinator evicts when there are too
+   * many.
+   */
   trimmed(firstOffset: number): void {
     for (const reference of crowdedOut(this.#known, firstOffset)) this.#known.delete(reference);
     this.#host.changed?.();
@@ -423,7 +472,10 @@ export class SharedReferences implements StreamReferences {
     }
   }
 
-  /** One consumer too many: the others are stored all the same, one by one. */
+  /**
+   * Writes the offsets in one call. If the coordinator refuses it, as for one consumer too many, each offset is written
+   * separately, so that only those at fault are lost.
+   */
   async #store(taken: ReadonlyMap<string, number | undefined>): Promise<void> {
     try {
       const before = this.#host.beforeWrite?.();
@@ -452,7 +504,10 @@ export class SharedReferences implements StreamReferences {
     if (errors.length > 0) throw errors[0];
   }
 
-  /** What was stored meanwhile is newer. */
+  /**
+   * Puts the offsets of a failed write back into the buffer. Offsets that were stored in the meantime are newer, and
+   * win.
+   */
   #restore(taken: ReadonlyMap<string, number | undefined>): void {
     this.#pending = new Map([...taken, ...this.#pending]);
     this.#arm();
@@ -464,7 +519,7 @@ export class SharedReferences implements StreamReferences {
     const wait = Math.max(Math.min(TRACKING_MIN_INTERVAL, this.#host.maxInterval), this.#host.maxInterval - rested);
     this.#cancelTimer = this.#host.later(wait, () => {
       this.#cancelTimer = undefined;
-      // What did not arrive is tried again; refusals wait for whoever stores next.
+      // After an outage, `#restore` schedules another attempt. A refusal is kept for the consumer's next `store`.
       this.#writeNow().catch((error: unknown) => this.#host.failed?.(error));
     });
   }

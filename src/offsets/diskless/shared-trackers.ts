@@ -1,4 +1,4 @@
-/** Consumers and publishers of the open streams of a store without a WAL. */
+/** The trackers of all open streams in a store without a WAL. */
 import type { Background } from '../../base/background.ts';
 import type { BatchAppend, BatchJudge } from '../../append/atomic-batch.ts';
 import { type RefusedIds, refusalsOf } from '../../publishers/refused-ids.ts';
@@ -16,7 +16,10 @@ import { SharedReferences } from './shared-references.ts';
 import { type BatchOffsets, type TrackedStream, Trackers } from '../../tracking/trackers.ts';
 
 const NO_OFFSETS: BatchOffsets = new Map();
-/** Streams and offsets of one batch: its runs fit a segment, and its commit a manifest block. */
+/**
+ * The most streams plus consumer offsets in one batch. Within this limit, the batch's runs fit into one segment, and
+ * its commit fits into one block of the manifest.
+ */
 const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
 export class SharedTrackers extends Trackers<SharedReferences> {
@@ -43,7 +46,9 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     this.#maxInterval = maxInterval;
   }
 
-  /** The coordinator is asked when a reference is. */
+  /**
+   * Loads nothing when a stream opens. The tracker asks the coordinator when a consumer or publisher is first needed.
+   */
   async load(): Promise<undefined> {
     return undefined;
   }
@@ -83,12 +88,12 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     return (await waitLimit.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
   }
 
-  /** The store is closing. */
+  /** Stops the background lookups that watch for the end of an outage. Called when the store closes. */
   stop(): void {
     this.#lastIdLookups.waitLimit.stop();
   }
 
-  /** Asks the coordinator for a publisher's last id, and tells the stream's references. */
+  /** Asks the coordinator for a publisher's last id, and passes it on to the stream's tracker. */
   async refreshLastId(streamId: number, reference: string): Promise<LastPublished | undefined> {
     const lastPublished = await unlessGone(this.#coordinator.publisherMark(streamId, reference), undefined);
     if (lastPublished !== undefined) this.find(streamId)?.advance(reference, lastPublished);

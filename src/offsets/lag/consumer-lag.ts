@@ -1,4 +1,4 @@
-/** Takes out of consumers' lags what key compaction has removed. */
+/** Corrects consumers' lags for *gaps*: offsets that no longer have a record, usually because of key compaction. */
 import { READ_COST } from '../../base/loop-share.ts';
 import { ONE_RUN } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -14,8 +14,9 @@ import { newestRecord } from '../../stream/newest-record.ts';
 const NEAR_RUNS = { maxRuns: 16, maxBytes: Infinity };
 
 /**
- * `consumers` have their lag in offsets to the end of the stream, which stays if the count fails.
- * `logStart` is where the lag of overtaken ones was counted from.
+ * Takes `consumers` whose lag is the number of offsets up to the end of the stream. With the unit `'records'`, it
+ * subtracts all gaps. With `'offsets'`, it only subtracts the gap after the newest record. If a read fails, it calls
+ * `onFailure` and returns the lags unchanged. The lag of an overtaken consumer must have been counted from `logStart`.
  */
 export async function lagsIn(
   unit: LagUnit,
@@ -53,7 +54,11 @@ export async function lagsIn(
   }
 }
 
-/** Spares streams without gaps a walk over their runs. An earlier `cleanup` or a salvage can leave some anywhere. */
+/**
+ * A cheap test for gaps at or after `from`, which saves most streams a walk over all their runs. The stream's settings
+ * are not enough to tell: key compaction that was turned off since, or the salvage of a corrupt store, can have left
+ * gaps anywhere.
+ */
 async function mayHaveGaps(
   { coordinator, segments }: StreamContext,
   { streamId, config }: StreamDescription,
@@ -65,31 +70,38 @@ async function mayHaveGaps(
   if ((near.runs.at(-1)?.endOffset ?? Infinity) >= near.nextOffset) return false;
   const { firstOffset, nextOffset, records, epoch } = await coordinator.streamTotals(streamId);
   if (records !== nextOffset - firstOffset) return true;
-  // The totals count a run with gaps whole where a trim has cut it.
+  // The totals can hide gaps: if a trim has removed part of a run with gaps, they still count all records of that run.
   const { runs } = await coordinator.findRuns(streamId, 0, ONE_RUN);
   return !runs.every(isDense) || segments.counts.mayHideGaps(coordinator, streamId, epoch);
 }
 
-/** For each start that lies in a segment, the offsets without a record from there to `next`. One walk serves all. */
+/**
+ * For each offset in `starts` that is already flushed, counts the offsets without a record from there up to `next`. One
+ * walk over the runs serves all starts.
+ */
 async function gapsFrom(
   { coordinator, segments: { counts }, tail, loopShare, closing }: StreamContext,
   streamId: number,
   starts: readonly number[],
   next: number,
 ): Promise<Map<number, number>> {
-  // Memory has no gaps, and after a truncation it takes the place of what segments hold.
+  // Stop where the unflushed records begin. They have no gaps, and after a truncation they replace whatever the
+  // segments still hold at the same offsets.
   const end = Math.min(next, tail.unflushed.firstOffset(streamId) ?? Infinity);
   const ahead = [...new Set(starts)].sort((left, right) => right - left);
   const gapsBefore = new Map<number, number>();
   let gaps = 0;
-  /** Notes a start at `at`, and returns where the walk stops next. */
+  /**
+   * If a start lies at `at`, records the gaps counted so far for it. Returns the next offset at which the walk must
+   * stop.
+   */
   const step = (at: number, limit: number): number => {
     if (ahead.at(-1) === at) gapsBefore.set(ahead.pop() as number, gaps);
     return Math.min(limit, end, ahead.at(-1) ?? end);
   };
   for (let at = ahead.at(-1) ?? end; at < end;) {
     const { firstOffset, runs } = await coordinator.findRuns(streamId, at, RUNS_AT_ONCE);
-    // What was trimmed since the lags were counted is one gap.
+    // Offsets that were trimmed after the lags were counted have no records either, so they count as a gap.
     while (at < Math.min(firstOffset, end)) {
       const to = step(at, firstOffset);
       gaps += to - at;

@@ -8,14 +8,19 @@ import { consumerOffsets, lagOf, type LogRange, markOvertaken } from '../consume
 import type { ConsumerList, ConsumerOffset, LagUnit } from '../../stream/stream-offsets.ts';
 import { unlessCoded } from '../../coordinator/expiry-markers.ts';
 
-/** Milliseconds that a list waits for the reads that count records. */
+/** The milliseconds that `listWithStored` waits for exact counts of records. */
 const PATIENCE = 2_000;
 
 export interface ExternalPosition {
   readonly reference: string;
-  /** The last record that it is done with; -1 for none. May lie beyond the end. */
+  /**
+   * The offset of the last record that the consumer has finished, or -1 for none. It may lie beyond the stream's end.
+   */
   readonly offset: number;
-  /** What it last stored in the stream. Any other offset there is the application's, and is reported instead. */
+  /**
+   * The offset that this consumer last stored in the stream itself, as a copy of its position, or `null`. If the stream
+   * has a different offset under that name, the application stored it, and reports show that offset instead.
+   */
   readonly mirror: number | null;
 }
 
@@ -46,8 +51,9 @@ export class ExternalConsumers {
   }
 
   /**
-   * As `stream.lags()`, with the external consumers. Clients fetch this with a stream's description, even to append, so
-   * a slow object store gets them lags in offsets. The count goes on, and later lists use it.
+   * Returns what `stream.lags()` does, plus the external consumers. Clients fetch this list with a stream's
+   * description, even if they only want to append, so it must not wait for a slow object store. If counting records
+   * takes too long, the lags are given in offsets. The count continues, and later lists use its cached results.
    */
   async listWithStored(stream: Stream): Promise<ConsumerOffset[]> {
     const counting = this.#list('records', stream).then(async (stored) => {
@@ -60,7 +66,10 @@ export class ExternalConsumers {
     return Promise.race([counting, this.#list('offsets', stream).then((stored) => this.#plainOnly(stream, stored))]);
   }
 
-  /** Without its waiting records, a consumer of `millrace/consume` could seem to be done. */
+  /**
+   * Leaves out the consumers of `millrace/consume`. This is used when their waiting records could not be counted, and a
+   * lag without those could make a consumer look finished.
+   */
   async #plainOnly({ streamId }: Stream, list: ConsumerList): Promise<ConsumerOffset[]> {
     const { consumers } = this.#context;
     const stored = markOvertaken(list.consumers, list.firstOffset);

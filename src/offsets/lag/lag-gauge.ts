@@ -1,6 +1,7 @@
 /**
- * The largest consumer lags as they were last surveyed. A survey may read the tracking of every stream, so it runs only
- * when metrics are asked for, and long ones are followed by a longer rest.
+ * Supplies the metrics of consumer lag. A *survey* collects the lags of all consumers, and the gauge keeps the largest.
+ * A survey may read the tracking of every stream, so it runs only when somebody asks for metrics. The longer a survey
+ * takes, the longer the gauge rests before it allows the next.
  */
 import type { Background } from '../../base/background.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -13,22 +14,25 @@ import type { ConsumerOffset } from '../../stream/stream-offsets.ts';
 import type { UnreadTime } from './unread-times.ts';
 
 export const LAG_SERIES_MAX = 1_000;
-/** Milliseconds. A survey that ends sooner may be repeated at once. */
+/** A survey that takes at most this many milliseconds may be repeated at once. */
 const SHORT_SURVEY = 250;
 const REST_FACTOR = 20;
-/** Milliseconds that a scrape waits for a survey. */
+/** The milliseconds that a request for metrics waits for a survey, before it uses the previous lags. */
 const PATIENCE = 2_000;
 const SECOND = 1_000;
 
-/** The name of a stream, or of a feed's index, its consumers, and what finds their oldest unread records. */
+/** The name of a stream or of a feed's index, its consumers, and a function that dates their oldest unread records. */
 export type StreamLags = readonly [string, readonly ConsumerOffset[], UnreadTime?];
 
 export interface LagSource {
-  /** Changes whenever a lag may have; `undefined` if that is not known. */
+  /** Returns a text that changes whenever any lag may have changed, or `undefined` if the source cannot tell. */
   revision?(): Promise<string | undefined>;
-  /** Every stream that has consumers. One that cannot be read is left out of the gauge, and fails a list. */
+  /**
+   * Yields every stream that has consumers. A stream that cannot be read is skipped for the purpose `'gauge'`, and
+   * throws for `'list'`.
+   */
   all(purpose: 'gauge' | 'list'): AsyncIterable<StreamLags>;
-  /** Some streams that memory answers for. */
+  /** Yields recently used streams whose current lags can be computed from memory, without any read. */
   atHand(): Iterable<StreamLags>;
 }
 
@@ -37,13 +41,16 @@ interface Lag extends ConsumerOffset {
   readonly unreadTime: UnreadTime | undefined;
 }
 
-/** `oldestUnreadAge` is in milliseconds. It is 0 without an unread record, and absent if that was not read. */
+/**
+ * `oldestUnreadAge` is in milliseconds. It is 0 if the consumer has no unread record, and absent if that record's
+ * timestamp has not been read.
+ */
 export type NamedLag = ConsumerOffset & { readonly oldestUnreadAge?: number } & (
     | { readonly stream: string }
     | { readonly feed: string }
   );
 
-/** By `keyOf` the consumer. */
+/** The age of each consumer's oldest unread record, in milliseconds. The keys come from `keyOf`. */
 type Ages = ReadonlyMap<string, number>;
 
 export class LagGauge {
@@ -57,7 +64,10 @@ export class LagGauge {
   #restsUntil = -Infinity;
   /** Milliseconds that the last complete survey took. */
   #duration = 0;
-  /** Of the last two complete surveys. The first at a revision may have seen this process's memory lag behind it. */
+  /**
+   * The source's revisions at the last two complete surveys. A survey is skipped only if both equal the current one,
+   * because during the first survey at a revision, this process's memory may not have caught up with it yet.
+   */
   #revisions: readonly (string | undefined)[] = [undefined, undefined];
 
   constructor(source: LagSource, background: Background) {
@@ -65,7 +75,10 @@ export class LagGauge {
     this.#background = background;
   }
 
-  /** Starts a survey if one is due. Resolves when it ends or has taken long; never rejects. */
+  /**
+   * Starts a survey unless one is running or the gauge is resting. Resolves when the survey ends, or after `PATIENCE`.
+   * Never rejects.
+   */
   async refresh(): Promise<void> {
     if (this.#surveying === undefined && this.#background.clock.monotonic() >= this.#restsUntil)
       this.#surveying = finishesWithin(this.#survey(), PATIENCE, this.#background.timers);
@@ -77,7 +90,10 @@ export class LagGauge {
     return this.#surveyedAt;
   }
 
-  /** Largest first. What memory answers for is newer than the survey. */
+  /**
+   * Returns the largest lags, in descending order. Lags that the source has in memory replace those of the last survey,
+   * because they are newer.
+   */
   largest(): NamedLag[] {
     const current = new Map(Array.from(this.#source.atHand(), ([stream, consumers]) => [stream, consumers]));
     const lags = this.#largest.filter(({ stream }) => !current.has(stream));
@@ -90,12 +106,15 @@ export class LagGauge {
     return this.#failing.slice(0, LAG_SERIES_MAX).map((lag) => named(lag, this.#ages));
   }
 
-  /** Also counts those beyond `LAG_SERIES_MAX`. */
+  /** The number of failing consumers, including those that `failing` leaves out beyond `LAG_SERIES_MAX`. */
   get failingCount(): number {
     return this.#failing.length;
   }
 
-  /** Every consumer, by name. It takes a survey of its own, which neither rests nor hides a failure. */
+  /**
+   * Lists every consumer, sorted by name. This runs a separate survey, even while the gauge is resting, and rejects if
+   * a stream's consumers cannot be read.
+   */
   async list(signal?: AbortSignal): Promise<NamedLag[]> {
     const lags: Lag[] = [];
     for await (const [stream, consumers, unreadTime] of this.#source.all('list')) {
@@ -179,16 +198,18 @@ export class LagGauge {
         this.#revisions = [this.#revisions[1], revision];
       }
       this.#surveyedAt = startedAt;
-      // Last, because only the ages need the object store: its outage must not take the lags away.
+      // The ages are read last, because they need records from the object store. If that store is down, the new lags
+      // above are still reported.
       const listed = [...this.#largest, ...this.#failing.slice(0, LAG_SERIES_MAX)];
       this.#ages = (await this.#agesOf(listed).catch(unlessCoded)) ?? new Map();
       if (mayHaveChanged) this.#duration = clock.monotonic() - begun;
     } catch (error) {
-      // An outage leaves the lags as they were, and their timestamp tells of it.
+      // After a failure the old lags stay. The metric with the time of the last survey shows that they are stale.
       this.#background.task('statistics').failed(error);
     }
     const ended = clock.monotonic();
-    // Time spent waiting out an outage must not be multiplied.
+    // The rest depends on the shorter of this survey and the previous complete one. Otherwise a survey that waited
+    // through an outage would be followed by a rest many times as long as the outage.
     this.#restsUntil = ended + REST_FACTOR * (Math.min(ended - begun, usual) - SHORT_SURVEY);
     this.#surveying = undefined;
   }
@@ -205,7 +226,9 @@ export class LagGauge {
   }
 }
 
-/** A stream that was deleted meanwhile, or is corrupt, must not hide the others. */
+/**
+ * Swallows the error of a deleted or corrupt stream, so that the other streams are still reported. Rethrows the rest.
+ */
 export function unlessOutage(error: unknown): undefined {
   if (isMillraceError(error) && !error.retryable) return undefined;
   throw error;
@@ -232,7 +255,10 @@ function add(lags: Lag[], [stream, consumers, unreadTime]: StreamLags): void {
   }
 }
 
-/** Equal lags are chosen by name, so that the series stay the same from one scrape to the next. */
+/**
+ * Sorts `lags` in place and keeps the largest. Ties are broken by name, so that successive requests for metrics report
+ * the same consumers.
+ */
 function keepLargest(lags: Lag[]): Lag[] {
   lags.sort((a, b) => b.lag - a.lag || byName(a, b));
   lags.splice(LAG_SERIES_MAX);

@@ -1,4 +1,7 @@
-/** The consumers of streams and feeds, for the lag metric. Opens no stream, which would push others out of memory. */
+/**
+ * Finds the consumers of all streams and feeds for a *survey*, in which `LagGauge` collects their lags. It does not
+ * open the streams, because that would evict streams that are in use from the cache of open streams.
+ */
 import { READ_COST } from '../../base/loop-share.ts';
 import type { LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
@@ -18,13 +21,13 @@ import { UnreadTimes } from './unread-times.ts';
 import { streamPages } from '../../stream/stream-listing.ts';
 import type { StoreStreams } from '../../stream/store-streams.ts';
 
-/** What a survey leaves for the time until the next. */
+/** What a survey has found out that is still needed until the next survey. */
 interface Findings {
-  /** The streams with gaps ahead of a consumer. */
+  /** The ids of the streams in which some offsets ahead of a consumer have no record. */
   readonly gapped: Set<number>;
-  /** Each repeats a count that failed. */
+  /** One function for each stream whose records could not be counted. Calling it tries that count again. */
   readonly retries: (() => Promise<{ failed: boolean }>)[];
-  /** All surveys share these two. */
+  /** `times` and `read` are caches that all surveys share. */
   readonly times: UnreadTimes;
   readonly read: EntriesReader;
 }
@@ -44,7 +47,8 @@ export function lagSource(
     async revision() {
       const revisions = await context.coordinator.changeRevisions();
       if (revisions === undefined) return undefined;
-      // A count that keeps failing must not cost a survey of all streams each time.
+      // Retry only the failed counts, and change the revision when one succeeds. That way, a count that keeps failing
+      // does not cause a survey of all streams each time.
       for (const retry of last.retries) if (!(await retry()).failed) recoveries += 1;
       return `${revisions.streams} ${external.source !== undefined} ${recoveries}`;
     },
@@ -71,16 +75,18 @@ export function lagSource(
     *atHand() {
       for (const open of streams.recent()) {
         const { tracker, streamId, name, firstOffset, epoch } = open;
-        // The lag in a feed takes a read, and so do waiting records.
+        // Skip feeds and the sources of `millrace/consume`, because their lags cannot be computed without a read.
         if (isIndexName(name) || context.consumers.sourceIds.has(streamId)) continue;
-        // Where key compaction removes records, only a read counts the rest.
+        // Skip streams that may have offsets without records, because only a read can count the records that remain.
+        // Also skip streams without a tracker that has all offsets in memory.
         if (
           !(tracker instanceof StreamTracker) ||
           open.handle.config.cleanup === 'compact' ||
           last.gapped.has(streamId)
         )
           continue;
-        // `open.nextOffset` includes appends that are not durable yet. Segments end where memory begins.
+        // The lag is counted to the durable end, but `open.nextOffset` includes appends that are not durable yet.
+        // `durableNextOffset` needs the end of the flushed records, which is where the unflushed ones begin.
         const flushedEnd = Math.min(open.nextOffset, context.tail.unflushed.firstOffset(streamId) ?? Infinity);
         const nextOffset = context.tail.durableNextOffset(streamId, { firstOffset, nextOffset: flushedEnd, epoch });
         const tracked = { offsets: tracker.offsets(), firstOffset, nextOffset };
@@ -90,7 +96,10 @@ export function lagSource(
   };
 }
 
-/** Pages of the streams that may have consumers. A shared store has no `manifest`. */
+/**
+ * Yields pages of the streams that may have consumers: those with stored offsets, and those in `withoutOffsets`. A
+ * shared store has no `manifest`, and asks its coordinator instead.
+ */
 async function* candidates(
   { coordinator }: StreamContext,
   manifest: LocalCoordinator | undefined,

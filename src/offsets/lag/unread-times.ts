@@ -1,4 +1,7 @@
-/** Finds the timestamp of a consumer's oldest unread record. The record is read again only if it may be another. */
+/**
+ * Finds the timestamp of a consumer's oldest unread record. Timestamps are cached until a different record may have
+ * become the oldest unread one.
+ */
 import { lru } from '../../base/lru.ts';
 import { ONE_RUN } from '../../coordinator/coordinator.ts';
 import { readBatchesFrom } from '../../read/cursor.ts';
@@ -15,8 +18,9 @@ const KNOWN_MAX = 10_000;
 export type UnreadTime = (consumer: ConsumerOffset) => Promise<number | undefined>;
 
 /**
- * `end` is the offset or position up to which the lags were counted. Appends leave `end - lag` as it is, and the
- * removal of an unread record raises it, so it tells whether a known timestamp still holds.
+ * Both methods take `end`, the offset or position up to which the lags were counted. The cache key includes `end -
+ * lag`. An append leaves that value unchanged, while the removal of an unread record raises it and so causes a new
+ * read.
  */
 export class UnreadTimes {
   readonly #context: StreamContext;
@@ -30,7 +34,8 @@ export class UnreadTimes {
     const { coordinator, shared, tail } = this.#context;
     const target = { streamId, name, readBytes: SMALLEST_READ.readBytes };
     return async ({ offset, lag }) => {
-      // A truncation puts other records at the same offsets. A shared store has none, which saves it a query.
+      // A truncation lets other records take the same offsets, so the key includes the epoch and the unflushed
+      // truncations. A shared store is never truncated, and skips the query for the epoch.
       const stored = shared ? undefined : await coordinator.findRuns(streamId, 0, ONE_RUN);
       const history = `${stored?.epoch} ${tail.unflushed.truncations(streamId, Infinity).count}`;
       return this.#remembered(`${streamId} ${history} ${offset} ${end - lag}`, async () => {

@@ -1,16 +1,26 @@
-/** A stream's consumer offsets that belong to batches under way, from the call of `commit` until they are durable. */
+/**
+ * Follows the offsets that batches store on one stream, from the call of `commit` until the batch is durable. Queries
+ * must not see a batch's offsets before then, and a batch must not overwrite an offset that was stored after its
+ * `commit` was called.
+ */
 
 /** One batch's offsets for one stream, by reference. */
 export type BatchedSet = ReadonlyMap<string, number>;
 
+/** What queries see of one consumer: `offset` is the value from before the batches that are not durable yet. */
 interface Shown {
   offset: number | undefined;
-  /** What is shown once each of these batches is durable. */
+  /**
+   * For each batch that is in the log but not durable, the value that `offset` takes when the batch becomes durable.
+   */
   readonly batches: Map<BatchedSet, number | undefined>;
 }
 
 export class BatchedOffsets {
-  /** Batches that are not in the log yet, each with its references that were stored again after its call. */
+  /**
+   * The batches that are not in the log yet. Each maps to those of its consumers that have stored an offset outside any
+   * batch since its `commit` was called.
+   */
   readonly #waiting = new Map<BatchedSet, Set<string>>();
   /** What queries answer for references whose last offset is in the log, but not durable. */
   readonly #shown = new Map<string, Shown>();
@@ -27,13 +37,19 @@ export class BatchedOffsets {
     this.#waiting.set(batch, new Set());
   }
 
-  /** Outside a batch: it is visible at once, and holds over batches that were called before. */
+  /**
+   * Called when an offset is stored outside a batch. That offset is visible at once, and wins over the batches whose
+   * `commit` was called earlier.
+   */
   stored(reference: string): void {
     this.#shown.delete(reference);
     for (const [batch, superseded] of this.#waiting) if (batch.has(reference)) superseded.add(reference);
   }
 
-  /** The batch enters the log. Returns what it writes there; `current` tells a reference's offset before. */
+  /**
+   * Called when the batch enters the log. Returns the offsets to write for it. `current` returns a consumer's offset
+   * before the batch, which is written again if it has superseded the batch's.
+   */
   placed(batch: BatchedSet, current: (reference: string) => number | undefined): Map<string, number | undefined> {
     const superseded = this.#waiting.get(batch);
     this.#waiting.delete(batch);
@@ -60,7 +76,7 @@ export class BatchedOffsets {
     }
   }
 
-  /** The stream was truncated to end at `nextOffset`: no query may answer with an offset behind that. */
+  /** Lowers the offsets after a truncation, so that no query returns one at or beyond `nextOffset`. */
   truncate(nextOffset: number): void {
     const within = (offset: number | undefined): number | undefined =>
       offset === undefined || nextOffset === 0 ? undefined : Math.min(offset, nextOffset - 1);
@@ -70,7 +86,10 @@ export class BatchedOffsets {
     }
   }
 
-  /** Of a batch that entered the log and never became durable, the offsets stay hidden. */
+  /**
+   * Called when the batch has succeeded or failed. If it entered the log but never became durable, its offsets stay
+   * hidden from queries.
+   */
   ended(batch: BatchedSet): void {
     this.#waiting.delete(batch);
   }
@@ -81,7 +100,7 @@ export class BatchedOffsets {
     return shown === undefined ? latest : shown.offset;
   }
 
-  /** As `visible`, for all references, in place. */
+  /** Replaces each offset in the map with the one that `visible` would return. */
   hideIn(offsets: Map<string, number>): void {
     for (const [reference, { offset }] of this.#shown) {
       if (offset === undefined) offsets.delete(reference);

@@ -1,4 +1,7 @@
-/** Decides a batch with a WAL, where its consumer offsets are tracking frames in the block of its records. */
+/**
+ * The judge of a batch in a store with a WAL. It checks the batch's conditions just before the batch enters the ring.
+ * It writes the consumer offsets as tracking frames beside the records, so that both become durable together.
+ */
 import type { BatchAppend, BatchJudge, WriteTracking } from '../../append/atomic-batch.ts';
 import { endsAfter } from '../../append/expected-offset.ts';
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';

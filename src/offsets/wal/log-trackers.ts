@@ -1,4 +1,7 @@
-/** Tracking with a WAL: deltas go into each stream's log, and the flush asks for snapshots. */
+/**
+ * The trackers of all open streams in a store with a WAL. They write deltas into each stream's log, and supply
+ * snapshots to the flush.
+ */
 import type { ChangeGate } from '../../base/change-gate.ts';
 import { SteadyTime } from '../../base/clock.ts';
 import type { RunCoordinator, StatusCoordinator } from '../../coordinator/coordinator.ts';
@@ -16,11 +19,11 @@ import type { TrackingSettings } from '../tracking-policy.ts';
 import { StreamTracker, type TrackerHost } from './tracker.ts';
 import { type BatchOffsets, type TimeSource, type TrackedStream, Trackers } from '../../tracking/trackers.ts';
 
-/** The lanes that streams are in. */
+/** What the trackers need of the lanes. A stream is written either by the store's own lane or by a producer's lane. */
 export interface TrackingLanes {
   /** Whether the store's own lane has nothing to flush. */
   ownIsEmpty(): boolean;
-  /** Whether another lane than the store's own has the stream. */
+  /** Whether a producer's lane currently writes the stream. */
   holds(streamId: number): boolean;
   /** Writes tracking frames into the stream's lane; resolves when they are durable. */
   track(stream: WritableStreamState, source: TrackingSource): Promise<void>;
@@ -29,11 +32,11 @@ export interface TrackingLanes {
 export class LogTrackers extends Trackers<StreamTracker> {
   readonly #coordinator: RunCoordinator & StatusCoordinator;
   readonly #lanes: TrackingLanes;
-  /** What the hosts of all trackers share. */
+  /** The members of `TrackerHost` that are the same for every stream. */
   readonly #host: Required<Pick<TrackerHost, 'clock' | 'settings' | 'later' | 'time'>>;
   /** Ids of the streams that may need a snapshot as the open slot generation ends. */
   readonly #logged = new Set<number>();
-  /** While the lane is held behind a gate: the streams that would have begun a slot generation. */
+  /** The streams whose `touch` is postponed until the gate of `holdBehind` opens. Absent if no gate is shut. */
   #untouched: Set<number> | undefined;
 
   constructor(
@@ -94,11 +97,16 @@ export class LogTrackers extends Trackers<StreamTracker> {
 
   async #write(stream: TrackedStream, source: TrackingSource): Promise<void> {
     await this.#lanes.track(stream, source);
-    // What a producer that died had been sent has entered the store's own lane since.
+    // If the frames were sent to a producer that then died, they were written to the store's own lane instead. So check
+    // again whether the stream must be kept open.
     this.#log(stream);
   }
 
-  /** A stream that is opened again reads its tracking from segments alone. Returns whether it is kept open. */
+  /**
+   * Notes that the stream may need a snapshot, and keeps it open until its tracking is flushed, because reopening it
+   * would read tracking only from segments. Returns false, and does not keep it open, if the stream was deleted or a
+   * producer writes it.
+   */
   #log(stream: TrackedStream): boolean {
     if (!this.changed(stream)) return false;
     this.#logged.add(stream.streamId);
@@ -107,11 +115,12 @@ export class LogTrackers extends Trackers<StreamTracker> {
     return true;
   }
 
-  /** Snapshots that are worth writing, as of now. */
+  /** Called when a slot generation of the store's own lane ends. Returns the snapshots that are due, by stream id. */
   takeSnapshots(): Map<number, TrackingSnapshot> {
     const snapshots = new Map<number, TrackingSnapshot>();
     for (const streamId of this.#logged) {
-      // A slot generation of one lane cannot say where streams of another one are.
+      // The end of this lane's slot generation says nothing about how far a producer's lane has written its streams, so
+      // their snapshots have to wait.
       if (this.#lanes.holds(streamId)) continue;
       this.#logged.delete(streamId);
       const stream = this.streams.find(streamId);
@@ -127,7 +136,7 @@ export class LogTrackers extends Trackers<StreamTracker> {
     const held = holdsBelow(runs, firstOffset);
     const stream = this.streams.find(streamId);
     if (stream === undefined) {
-      // Opening it asks for the snapshot.
+      // Open the stream in the background: `load` then forces the snapshot that frees the trimmed runs.
       if (held) this.streams.reopen(streamId);
       return;
     }
@@ -141,14 +150,20 @@ export class LogTrackers extends Trackers<StreamTracker> {
     this.#logged.delete(streamId);
   }
 
-  /** Also of a stream that nobody writes to any more: else what retention lets go would stay on disk for ever. */
+  /**
+   * Forces a snapshot, and makes sure that a slot generation ends even if nobody appends. Otherwise trimmed runs that
+   * hold tracking would stay on disk for ever.
+   */
   #wantSnapshot({ streamId }: TrackedStream, tracker: StreamTracker): void {
     tracker.wantSnapshot();
     if (this.#untouched !== undefined) this.#untouched.add(streamId);
     else if (this.#lanes.ownIsEmpty()) tracker.touch();
   }
 
-  /** Upkeep writes nothing to the WAL until the gate first opens, because that would ask for it. */
+  /**
+   * Postpones the writes that force snapshots until the gate opens, at the user's first change. A write before that
+   * would make this store take over the replica.
+   */
   holdBehind(gate: ChangeGate): void {
     const untouched = (this.#untouched = new Set());
     gate.whenOpened(() => {
@@ -158,13 +173,13 @@ export class LogTrackers extends Trackers<StreamTracker> {
     });
   }
 
-  /** A publisher's record is durable in the lane of another thread. */
+  /** Called when a publisher's record has become durable in a producer's lane. */
   published(streamId: number, reference: string, publishingId: number, offset: number): void {
     const stream = this.streams.find(streamId);
     if (stream !== undefined) this.of(stream).published(reference, publishingId, offset);
   }
 
-  /** The latest record of a publisher. */
+  /** Returns the publishing id and the offset of a publisher's latest record. */
   publisher(streamId: number, reference: string): LastPublished | undefined {
     return this.find(streamId)?.publisher(reference);
   }

@@ -1,7 +1,10 @@
 /**
- * A stream's consumer offsets and publishers on the writing side. Stored offsets gather in memory, last write wins, and
- * reach the log as one delta when the policy lets them; publishers reach it inside their records' frames. `state` is
- * what the log says up to its last frame, never more: a snapshot of it claims nothing that a crash could lose.
+ * The tracker of one stream in a store with a WAL. It buffers the latest offset of each consumer, and writes the buffer
+ * to the log as one delta when `waitBeforeDelta` allows. Publishing ids need no delta, because the frames of their
+ * records carry them.
+ *
+ * `state` holds exactly the tracking that has entered the log, and never a buffered offset. So a snapshot of `state`
+ * contains nothing that the log up to that point lacks.
  */
 import { assert } from '../../base/assert.ts';
 import { type Clock, SteadyTime } from '../../base/clock.ts';
@@ -23,7 +26,7 @@ import type { ConsumerPosition, StreamReferences } from '../../tracking/stream-r
 import { UnsnapshottedTracking } from '../../tracking/unsnapshotted-tracking.ts';
 import type { TrackerStats } from '../../tracking/tracking-totals.ts';
 
-/** The removal of a consumer that is not there says nothing. */
+/** In a stream without consumers, `touch` writes the removal of this made-up consumer, which changes nothing. */
 const NOBODY = '-';
 
 export interface TrackerHost {
@@ -31,15 +34,15 @@ export interface TrackerHost {
   readonly settings: TrackingSettings;
   /** Writes tracking frames; resolves when they are durable. */
   write(source: TrackingSource): Promise<void>;
-  /** Calls back after some milliseconds, unless cancelled. */
+  /** Calls `callback` after the delay. Returns a function that cancels the timer. */
   later(milliseconds: number, callback: () => void): () => void;
-  /** Default: one that starts with the tracker. */
+  /** The time by which Kafka producers expire. By default, the tracker creates its own. */
   readonly time?: SteadyTime;
-  /** What `stats` or `isBuffering` say may have changed. */
+  /** Tells the host that the result of `stats` or `isBuffering` may have changed. */
   changed?(): void;
   /**
-   * As `changed`, and the end of the open slot generation may call for a snapshot. Returns whether this holds until the
-   * next `takeSnapshot`, without being said again.
+   * Does what `changed` does, and asks the host to call `takeSnapshot` when the open slot generation ends. Returns true
+   * if the tracker need not repeat the call before that `takeSnapshot`.
    */
   logged?(): boolean;
 }
@@ -47,31 +50,33 @@ export interface TrackerHost {
 export class StreamTracker implements StreamReferences {
   readonly state: TrackingState;
   /**
-   * The last publisher, if the open slot generation is known to name it and the host has been told of that slot
-   * generation.
+   * The publisher of the latest record, provided that `#unsnapshotted` has counted it and the host will call
+   * `takeSnapshot`. Further records of this publisher in the open slot generation then skip both steps.
    */
   #notedPublisher: string | undefined;
   /** Whether a Kafka producer has written to the open slot generation. */
   #hasProducer = false;
-  /** Whether the host has been told of a publisher's record since it last asked for `stats`. */
+  /** Whether `published` has called `host.changed` since the last call of `stats`. One such call is enough. */
   #isChangeTold = false;
   readonly #stream: WritableStreamState;
   readonly #host: TrackerHost;
   readonly #recent: RecentBytes;
   readonly #unsnapshotted: UnsnapshottedTracking;
   readonly #pending = new PendingOffsets();
-  /** Absent while no batch is under way. */
+  /** The offsets of batches that are being committed. Absent while there is no such batch. */
   #batched: BatchedOffsets | undefined;
-  /** Of the log. */
+  /** The log start. */
   #firstOffset: number;
   /** When the oldest of `#pending` was stored. */
   #pendingSince = 0;
-  /** Consumers of `state` and `#pending` together, by where their offset is. */
+  /**
+   * Counts the consumers in `state` and `#pending` together: those whose offset is below the log start, and the rest.
+   */
   #references = { belowStart: 0, inLog: 0 };
   readonly #time: SteadyTime;
-  /** What waits for its turn in the log: resolves when it is durable. */
+  /** The write of a delta that is waiting for room in the ring. It resolves when the delta is durable. */
   #turn: Promise<void> | undefined;
-  /** The last write, until it is durable. */
+  /** The latest write of a delta, as long as it is not durable. */
   #underWay: Promise<void> | undefined;
   #cancelTimer: (() => void) | undefined;
   #countedUserBytes = 0;
@@ -122,7 +127,10 @@ export class StreamTracker implements StreamReferences {
     return { offsets, firstOffset: this.#firstOffset, nextOffset: durableEnd() };
   }
 
-  /** Stores an offset, or removes the reference; resolves at once, or when it is durable, as a step back always is. */
+  /**
+   * Buffers an offset, or the deletion of the consumer if `offset` is undefined. Resolves at once, unless `durable` is
+   * set or the offset is a step back: then it resolves when the change is durable.
+   */
   async store(reference: string, offset: number | undefined, durable: boolean): Promise<void> {
     if (this.#joinsLog(reference, offset) && this.#references.inLog >= REFERENCES_MAX) throw this.#noRoom();
     const isBack = offset !== undefined && offset < (this.offset(reference) ?? 0);
@@ -146,14 +154,14 @@ export class StreamTracker implements StreamReferences {
     return (this.#batched ??= new BatchedOffsets());
   }
 
-  /** Why a batch's offsets cannot be taken now. */
+  /** Returns an error if the batch's offsets would take the stream over its limit of consumers. */
   refusalOf(offsets: BatchedSet): MillraceError | undefined {
     let count = this.#references.inLog;
     for (const [reference, offset] of offsets) if (this.#joinsLog(reference, offset)) count += 1;
     return count > Math.max(REFERENCES_MAX, this.#references.inLog) ? this.#noRoom() : undefined;
   }
 
-  /** A batch's offsets enter the log through `write`, in place of those that were gathered for their references. */
+  /** Writes a batch's offsets to the log through `write`. They replace any buffered offsets of the same consumers. */
   placeBatch(offsets: BatchedSet, write: (entry: TrackingEntry) => void): void {
     for (const [reference, offset] of this.batched.placed(offsets, (reference) => this.offset(reference))) {
       const entry = entryOf(reference, offset);
@@ -171,14 +179,15 @@ export class StreamTracker implements StreamReferences {
     if (this.batched.isIdle) this.#batched = undefined;
   }
 
-  /** Writes what has gathered; resolves when it is durable. */
+  /** Writes the buffered offsets, and resolves when they are durable. */
   flush(): Promise<void> {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     if (this.#turn !== undefined) return this.#turn;
     if (this.#pending.size === 0) return Promise.resolve();
     const written = this.#host.write(this.#delta());
-    // The ring is full: what is stored until there is room shares the turn.
+    // If offsets are still buffered, the write is waiting for room in the ring. It will also take the offsets that are
+    // stored until then, so later calls of `flush` share it.
     if (this.#pending.size > 0) this.#turn = written;
     const settled = (): void => {
       if (this.#underWay === written) this.#underWay = undefined;
@@ -188,13 +197,14 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * The stream was truncated to end at `nextOffset`: consumers go back to its end, or go where that is no longer there.
+   * Called when the stream was truncated to end at `nextOffset`. Consumers beyond the new end move back to the last
+   * remaining offset, or are deleted if `nextOffset` is 0.
    */
   truncate(nextOffset: number, firstOffset: number): void {
     this.state.truncate(nextOffset);
     this.#batched?.truncate(nextOffset);
-    // The runs behind the truncation go, with the tracking in them: the segment that commits the truncation has to hold
-    // all of it.
+    // The truncation removes the newest runs, and with them the tracking that they hold. So the segment that commits
+    // the truncation must contain a snapshot.
     this.#unsnapshotted.wantSnapshot();
     for (const [reference, offset] of this.#pending) {
       if (offset === undefined || offset < nextOffset) continue;
@@ -204,7 +214,7 @@ export class StreamTracker implements StreamReferences {
     this.#host.logged?.();
   }
 
-  /** The log starts at `firstOffset` now. */
+  /** Called after a trim or a truncation, with the current log start. */
   trimmed(firstOffset: number): void {
     this.#firstOffset = firstOffset;
     this.#recount();
@@ -212,8 +222,8 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * Records below the log start are kept in objects for the tracking beside them alone: the next snapshot sets them
-   * free, and is due whatever it weighs.
+   * Forces a snapshot at the end of the open slot generation, whatever its size. The caller has found trimmed runs that
+   * are kept only because they hold tracking, and a snapshot lets them be deleted.
    */
   wantSnapshot(): void {
     this.#unsnapshotted.wantSnapshot();
@@ -221,8 +231,8 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * Lets an entry enter the log that changes nothing: a snapshot is taken as a slot generation ends, and where nothing
-   * is written no slot generation begins.
+   * Buffers an entry that changes nothing, so that something gets written. Snapshots are only taken when a slot
+   * generation ends, and an idle store starts no slot generation.
    */
   touch(): void {
     if (this.#pending.size > 0) return;
@@ -232,7 +242,7 @@ export class StreamTracker implements StreamReferences {
     this.#arm();
   }
 
-  /** Everything is known from the start. */
+  /** Nobody has to wait, because all publishers were loaded when the stream was opened. */
   ready(): undefined {
     return undefined;
   }
@@ -242,10 +252,10 @@ export class StreamTracker implements StreamReferences {
   }
 
   forget(): void {
-    // This process alone publishes: what it knows is right.
+    // No other process publishes to this stream, so the last ids in memory cannot be out of date.
   }
 
-  /** A publisher's record entered the log. */
+  /** Called when a publisher's record has entered the log. */
   published(reference: string, publishingId: number, offset: number): void {
     this.state.published(reference, publishingId, offset);
     if (reference !== this.#notedPublisher) {
@@ -259,9 +269,9 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * The whole state, when what came since the last snapshot outweighs it or takes too many reads; `undefined`
-   * otherwise. Called as a slot generation ends, so that the snapshot holds what that slot generation and all before it
-   * say.
+   * Returns an encoded snapshot if one is due: if it was forced, or if the tracking written since the last snapshot is
+   * larger than a new one or is spread over too many runs. It is called when a slot generation ends, so the snapshot
+   * covers that slot generation and all earlier ones.
    */
   takeSnapshot(): Uint8Array | undefined {
     this.#notedPublisher = undefined;
@@ -278,7 +288,10 @@ export class StreamTracker implements StreamReferences {
     return encodeTracking(entries);
   }
 
-  /** Only the snapshot says so. If a crash loses that, the producers expire later. */
+  /**
+   * Forgets the publishers of Kafka producers that have been idle for too long. No delta records this, only the next
+   * snapshot. If a crash loses that snapshot, the producers merely expire later.
+   */
   #expireProducers(): void {
     this.#hasProducer = false;
     const { publishers } = this.state;
@@ -305,7 +318,7 @@ export class StreamTracker implements StreamReferences {
     };
   }
 
-  /** Forgets what has not been written. */
+  /** Drops the buffered offsets without writing them. */
   discard(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -332,7 +345,10 @@ export class StreamTracker implements StreamReferences {
     for (const offset of this.offsets().values()) this.#tally(offset, 1);
   }
 
-  /** Only storing adds references, so evicting along with it is enough, and an idle stream writes nothing. */
+  /**
+   * Deletes consumers below the log start if the stream has too many. Only storing an offset adds a consumer, so this
+   * runs only then, and an idle stream never has to write an eviction.
+   */
   #evict(): void {
     if (this.#references.belowStart + this.#references.inLog <= REFERENCES_MAX) return;
     for (const reference of crowdedOut(this.offsets(), this.#firstOffset)) this.#set(reference, undefined);
@@ -343,7 +359,8 @@ export class StreamTracker implements StreamReferences {
     this.#cancelTimer = this.#host.later(this.#waitBeforeDelta(), () => {
       this.#cancelTimer = undefined;
       if (this.#pending.size === 0) return;
-      // A failure poisons the lane, which tells everybody who waits; nobody waits for this delta.
+      // Nobody awaits this delta. Its error can be ignored, because a failed write stops the lane, which reports the
+      // failure to all its callers.
       if (this.#waitBeforeDelta() === 0) this.flush().catch(() => undefined);
       else this.#arm();
     });
@@ -356,7 +373,10 @@ export class StreamTracker implements StreamReferences {
     return waitBeforeDelta(this.#recent, this.#host.settings, now, now - this.#lastDeltaAt, bytes);
   }
 
-  /** What is pending when its turn comes, in as many frames as it takes. */
+  /**
+   * Returns the source of a delta's frames. The lane pulls frames from it when the ring has room, so the delta holds
+   * the offsets that are buffered at that later time.
+   */
   #delta(): TrackingSource {
     let taken: TrackingEntry[] = [];
     let frames = 0;
@@ -376,7 +396,7 @@ export class StreamTracker implements StreamReferences {
     };
   }
 
-  /** Pending entries have entered the log. */
+  /** Moves entries from the buffer to `state`, once they have entered the log. */
   #logged(entries: readonly TrackingEntry[]): void {
     this.state.apply(entries);
     this.#pending.remove(entries);
@@ -392,7 +412,7 @@ export class StreamTracker implements StreamReferences {
     this.#deltas += 1;
   }
 
-  /** Takes over what the lane has written of the stream. */
+  /** Adds to `#recent` the bytes that the lane has written for this stream since the last call. */
   #count(now: number): void {
     const { userBytes, trackingBytes: tracking } = this.#stream;
     assert(userBytes >= this.#countedUserBytes && tracking >= this.#countedTrackingBytes, 'counters only grow');
@@ -402,7 +422,9 @@ export class StreamTracker implements StreamReferences {
     this.#countedTrackingBytes = tracking;
   }
 
-  /** Whether storing the offset adds to the references that count against the limit. */
+  /**
+   * Whether storing the offset adds a consumer at or above the log start. Only those consumers count against the limit.
+   */
   #joinsLog(reference: string, offset: number | undefined): boolean {
     const isInLog = (at: number | undefined): boolean => at !== undefined && at >= this.#firstOffset;
     return isInLog(offset) && !isInLog(this.offset(reference));
