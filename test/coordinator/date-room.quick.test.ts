@@ -15,7 +15,7 @@ test('date markers count once each, also when loaded from a snapshot, until they
   const roomAfter = async (time: number, offset?: number): Promise<boolean> => {
     await coordinator.storeOffsets(
       streamId,
-      new Map([[encodeMarker({ kind: 'date', offset, time, epoch: 0 }), offset]]),
+      new Map([[encodeMarker({ kind: 'date', offset: 0, time, epoch: 0 }), offset]]),
     );
     return coordinator.hasRoomForDates();
   };
