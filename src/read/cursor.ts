@@ -126,351 +126,482 @@ export function readBatchesFrom(...given: ConstructorParameters<typeof Cursor>):
 
 type RunBatches = AsyncGenerator<RecordBatch, undefined>;
 
+/** The loop of one read. It applies the filter, counts the limit and retries failures. Its direction does the rest. */
 class Cursor {
-  readonly #source: BatchSource;
-  readonly #target: CursorTarget;
-  readonly #start: CursorStart;
-  readonly #options: BatchReadOptions;
-  readonly #halt: Halt;
-  readonly #reverse: boolean;
-  readonly #truncationWatch: TruncationWatch;
-  readonly #memory: BatchMemory | undefined;
-  readonly #filter: ReadFilter | undefined;
-  /** A filtered follower holds a batch back until it knows whether that is the last, and so is `caughtUp`. */
-  readonly #holdsBack: boolean;
-  #held: RecordBatch | undefined;
-  /** The time of the start, until its record is found. */
-  #startTimestamp: number | undefined;
-  /** What is left to read is [`#from`, `#to`). The reading moves the one, or in reverse the other. */
-  #from: number;
-  #to: number;
-  /** A truncation below it takes what the reader has had. In reverse it lies behind the first record delivered. */
-  #passedEnd: number;
-  /** Who has received a record wants the next one; who has not still begins wherever the stream does by then. */
-  #hasDelivered: boolean = false;
-  /** Where the stream ended at the last look of a forward reading. */
-  #seenEnd: number = Infinity;
-  /** Whether `onCaughtUp` was called since the last record. */
-  #hasToldCaughtUp: boolean = false;
-  /** Records that are still wanted. */
-  #left: number;
-  #takenBytes = 0;
-  /**
-   * The truncations of this process, and in reverse the epoch of the stream, that removed nothing which was delivered.
-   */
-  #truncations: number;
-  #epoch: number;
+  readonly source: BatchSource;
+  readonly target: CursorTarget;
+  readonly start: CursorStart;
+  readonly options: BatchReadOptions;
+  readonly halt: Halt;
+  readonly filter: ReadFilter | undefined;
+  /** The buffers that each batch overwrites, if the caller allows that and no batch is held back. */
+  readonly memory: BatchMemory | undefined;
+  readonly truncationWatch: TruncationWatch;
+  /** Only a follower with a filter holds a batch back. */
+  readonly held: HeldBatch | undefined;
+  /** How many of the stream's truncations in this process the cursor has checked. None removed a record it passed. */
+  truncations: number;
+  /** How many more records the limit allows. The cursor only sizes requests by it: `BatchIterator` ends the read. */
+  left: number;
+  readonly #direction: Forward | Backward;
 
   constructor(source: BatchSource, target: CursorTarget, start: CursorStart, options: BatchReadOptions, halt: Halt) {
-    this.#source = source;
-    this.#target = target;
-    this.#start = start;
-    this.#options = options;
-    this.#halt = halt;
-    this.#reverse = options.reverse === true;
-    this.#truncationWatch = new TruncationWatch(source.coordinator, source.segments, target.streamId, start);
-    this.#filter = ReadFilter.of(options);
-    this.#holdsBack = this.#filter !== undefined && options.follow === true;
-    this.#memory = (options.reuse === true || halt.reusesMemory) && !this.#holdsBack ? new BatchMemory() : undefined;
-    this.#seek(this.#reverse ? undefined : start.timestamp);
-    this.#from = this.#reverse ? (start.endOffset ?? -1) + 1 : start.offset;
-    this.#to = this.#reverse ? start.offset : (start.endOffset ?? Infinity);
-    this.#passedEnd = this.#reverse ? 0 : start.offset;
-    this.#left = options.limit ?? Infinity;
-    this.#truncations = countTruncations(source, target);
-    this.#epoch = start.epoch;
+    this.source = source;
+    this.target = target;
+    this.start = start;
+    this.options = options;
+    this.halt = halt;
+    this.filter = ReadFilter.of(options);
+    this.truncationWatch = new TruncationWatch(source, target.streamId, start);
+    this.truncations = countTruncations(source, target);
+    this.left = options.limit ?? Infinity;
+    const direction = options.reverse === true ? new Backward(this) : new Forward(this);
+    const holdsBack = direction instanceof Forward && this.filter !== undefined && options.follow === true;
+    this.#direction = direction;
+    this.held = holdsBack ? new HeldBatch(direction) : undefined;
+    this.memory = (options.reuse === true || halt.reusesMemory) && !holdsBack ? new BatchMemory() : undefined;
   }
 
   *batches(): Steps<RecordBatch> {
-    const { coordinator, removals, outages, watcher, loopShare } = this.#source;
-    const { streamId } = this.#target;
-    const { follower } = this.#halt;
-    const { signal, follow, onCaughtUp } = this.#options;
+    const { source, target, held } = this;
+    const { follower } = this.halt;
+    const { signal, follow, onCaughtUp } = this.options;
+    const direction = this.#direction;
     const forget = follow === true && signal !== undefined ? onAbort(signal, () => follower.wake()) : undefined;
-    const leave = follow === true ? this.#source.follow(streamId, follower) : undefined;
-    const watch = follow === true ? watcher?.watch(streamId, follower) : undefined;
-    const locator = watch ?? new DirectLocator(coordinator, removals, streamId, follower, this.#start.found);
-    const lostObjects = new LostObjects(coordinator);
-    const retries = new OutageRetries(outages, follow, this.#halt);
+    const leave = follow === true ? source.follow(target.streamId, follower) : undefined;
+    const watch = follow === true ? source.watcher?.watch(target.streamId, follower) : undefined;
+    const locator = watch ?? new DirectLocator(source, target.streamId, follower, this.start.found);
+    const lostObjects = new LostObjects(source.coordinator);
+    const retries = new OutageRetries(source.outages, follow, this.halt);
     try {
-      const pause = loopShare.pause(READ_COST);
+      const pause = source.loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
-      while (this.#reverse || this.#from < this.#to) {
-        const before = this.#from;
+      while (direction instanceof Backward || direction.from < direction.to) {
+        const before = direction.from;
         let runs: RunBatches | undefined;
         try {
           if (this.#endsHere()) return;
           follower.look();
-          if (!this.#isInMemory()) runs = this.#readRuns(locator);
+          const firstInMemory = source.tail.unflushed.firstOffset(target.streamId) ?? Infinity;
+          if (direction.nextToRead < firstInMemory) runs = direction.readRuns(locator);
           if (yield* this.#pass(runs, lostObjects, retries)) return;
         } catch (error) {
-          yield* this.#release(false);
+          if (held !== undefined) yield* held.release(false);
           yield lostObjects.lookAgain(error).catch((failure: unknown) => retries.waitOut(failure));
           continue;
         } finally {
           close(runs);
         }
-        if (this.#reverse) continue;
+        // A backward read knows its end, so it only ends above. A forward read now finds out whether it has caught up.
+        if (direction instanceof Backward) continue;
         retries.succeeded();
-        if (this.#holdsBack) yield* this.#hold(undefined, false);
-        if (follow === true && onCaughtUp !== undefined && !this.#hasToldCaughtUp && this.#from >= this.#seenEnd) {
-          this.#hasToldCaughtUp = true;
+        if (held !== undefined) yield* held.step(undefined, this.left <= 0);
+        if (follow === true && onCaughtUp !== undefined && direction.noteCaughtUp())
           yield Promise.resolve(onCaughtUp());
-        }
-        // A removal adds no record. If one came during every slow lookup, the reading would never end.
-        const isDone = follow !== true && this.#from === before && before >= this.#seenEnd;
-        if ((!isDone && locator.hasMore(before, this.#from)) || this.#wasTruncated(this.#truncations)) continue;
-        if (follow !== true) return this.#target.ended?.(this.#from);
-        if (this.#holdsBack) yield* this.#release(true);
+        // The locator asks for another lookup after any removal. A read that has reached its end ignores that, because
+        // it would never end if something were removed during every slow lookup.
+        const isDone = follow !== true && direction.from === before && before >= direction.seenEnd;
+        if ((!isDone && locator.hasMore(before, direction.from)) || this.wasTruncated(this.truncations)) continue;
+        if (follow !== true) return target.ended?.(direction.from);
+        if (held !== undefined) yield* held.release(true);
         yield locator.sleep();
       }
     } finally {
-      if (watch !== undefined) watcher?.leave(watch);
+      if (watch !== undefined) source.watcher?.leave(watch);
       forget?.();
       leave?.();
     }
   }
 
+  /** Whether this process has learned of a truncation of the stream since it had counted `since` truncations. */
+  wasTruncated(since: number): boolean {
+    return countTruncations(this.source, this.target) !== since;
+  }
+
+  /** How many records may have to be read to deliver `records`. A filter by content may drop any number of them. */
+  recordsToRead(records: number): number {
+    return this.filter?.isByContent === true ? Infinity : records;
+  }
+
+  /** Makes a batch of the records with offsets in [`from`, `to`) out of frames of the memtable. */
+  decode(frames: Uint8Array, from: number, to: number): RecordBatch {
+    const origin = { name: `the memtable of ${this.target.name}`, baseOffset: 0 };
+    return RecordBatch.decode(frames, origin, from, to, this.memory);
+  }
+
   /**
-   * Yields what the runs have, or without them the next batch in memory. Returns whether the reading has ended. As a
-   * part of `batches`, it would keep its last batch while a follower waits.
+   * Yields the wanted records of `runs`, or without `runs` those of the next batch in the memtable. Returns whether the
+   * read has ended. This is a generator of its own because a suspended generator keeps its variables: as a part of
+   * `batches`, it would keep the last batch in memory for as long as a follower sleeps.
    */
   *#pass(runs: RunBatches | undefined, lostObjects: LostObjects, retries: OutageRetries): Steps<RecordBatch, boolean> {
-    const { loopShare } = this.#source;
-    let batch = runs === undefined ? this.#readMemory() : (yield* wait(runs.next())).value;
+    const { loopShare } = this.source;
+    const direction = this.#direction;
+    let batch = runs === undefined ? direction.readMemory() : (yield* wait(runs.next())).value;
     for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
       lostObjects.found();
       retries.succeeded();
-      const isGap = batch.nextOffset === this.#from;
+      // An empty batch that does not move the cursor announces a gap, which is reported after the earlier records.
+      const isBeforeGap = batch.nextOffset === direction.from;
       const asked = this.#take(batch);
-      if (this.#holdsBack) yield* this.#hold(asked, isGap);
+      if (this.held !== undefined) yield* this.held.step(asked, isBeforeGap || this.left <= 0);
       else if (asked !== undefined) yield asked;
-      if ((this.#from > 0 && this.#from >= this.#to) || this.#givesUp()) return true;
-      const pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : this.#filter && loopShare.pause(READ_COST);
+      if ((direction.from > 0 && direction.from >= direction.to) || this.#givesUp()) return true;
+      const pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : this.filter && loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
       if (this.#endsHere()) return true;
     }
     return false;
   }
 
-  /** Whether the end is known without a lookup. Throws when the reading cannot go on. */
+  /**
+   * Whether the read is known to be at its end without a lookup. Throws if the read was aborted, the store cannot be
+   * read, or a truncation has removed records that the cursor has passed.
+   */
   #endsHere(): boolean {
-    checkReadable(this.#source, this.#options.signal, this.#halt);
-    const { count, lowest } = this.#source.tail.unflushed.truncations(this.#target.streamId, this.#truncations);
-    if (lowest < this.#passedEnd) throw truncated(this.#target, this.#passedEnd);
-    this.#truncations = count;
-    if (this.#reverse) {
-      this.#to = Math.min(this.#to, lowest);
-      return this.#to <= this.#from;
-    }
-    if (this.#options.follow === true || this.#target.endsAt?.(this.#from) !== true) return false;
-    this.#target.ended?.(this.#from);
+    checkReadable(this.source, this.options.signal, this.halt);
+    const { count, lowest } = this.source.tail.unflushed.truncations(this.target.streamId, this.truncations);
+    if (lowest < this.#direction.passedEnd) throw truncated(this.target, this.#direction.passedEnd);
+    this.truncations = count;
+    return this.#direction.endsHere(lowest);
+  }
+
+  /** Moves the cursor past a batch, which is in ascending order, and returns the records that the caller asked for. */
+  #take(batch: RecordBatch): RecordBatch | undefined {
+    const inRange = this.#direction.movePast(batch);
+    const asked = inRange && (this.filter?.apply(inRange) ?? inRange);
+    if (asked === undefined || asked.length === 0) return undefined;
+    // A caller that transferred one record's buffer to a thread would empty the batch's other records. The ban cannot
+    // be undone, so decoding does not set it: the cache of point reads frees its chunks by detaching their buffers.
+    asked.forbidTransfer();
+    this.left -= asked.length;
+    const delivered = this.#direction.deliver(asked);
+    this.target.reached?.(this.#direction.passedEnd);
+    return delivered;
+  }
+
+  /** Asks the target whether a filtered read should stop here, because it has read too much that did not match. */
+  #givesUp(): boolean {
+    const offset = this.#direction.resumeOffset;
+    if (this.filter === undefined || offset === undefined) return false;
+    return this.target.givesUp?.(offset, this.filter.passedBytes) === true;
+  }
+}
+
+/**
+ * Reads towards newer records. It stands just before `from`: each lower offset has been delivered, held back, dropped
+ * by the filter or skipped, and [`from`, `to`) is left to read. Only `from` moves, and only `movePast` moves it.
+ */
+class Forward {
+  from: number;
+  readonly to: number;
+  /** One past the stream's last durable offset when the cursor last looked, and `Infinity` before its first look. */
+  seenEnd: number = Infinity;
+  readonly #cursor: Cursor;
+  /** A read that starts at a time drops records until it finds one with this timestamp or a later one. */
+  #startTimestamp: number | undefined;
+  /** After the first record, a trim that overtakes the read is reported. Before, only an `exact` start reports one. */
+  #hasDelivered: boolean = false;
+  /** Whether `onCaughtUp` was called since the last delivered record. */
+  #hasToldCaughtUp: boolean = false;
+
+  constructor(cursor: Cursor) {
+    this.#cursor = cursor;
+    this.from = cursor.start.offset;
+    this.to = cursor.start.endOffset ?? Infinity;
+    this.#seek(cursor.start.timestamp);
+  }
+
+  get nextToRead(): number {
+    return this.from;
+  }
+
+  /** A truncation to an offset below this one fails the read, because it removes records that the cursor has passed. */
+  get passedEnd(): number {
+    return this.from;
+  }
+
+  /** Where another read could go on, or `undefined` if this one has not found its start yet or has caught up. */
+  get resumeOffset(): number | undefined {
+    return this.#startTimestamp !== undefined || this.from >= this.seenEnd ? undefined : this.from;
+  }
+
+  /** Whether the read does not follow, and the target knows that the stream ends here. */
+  endsHere(): boolean {
+    const { options, target } = this.#cursor;
+    if (options.follow === true || target.endsAt?.(this.from) !== true) return false;
+    target.ended?.(this.from);
     return true;
   }
 
-  #wasTruncated(since: number): boolean {
-    return countTruncations(this.#source, this.#target) !== since;
-  }
-
-  /** Moves past a batch, which is in forward order, and returns those of its records that were asked for. */
-  #take(batch: RecordBatch): RecordBatch | undefined {
-    const inRange = this.#reverse ? this.#moveBelow(batch) : this.#moveBehind(batch);
-    const asked = inRange && (this.#filter?.apply(inRange) ?? inRange);
-    if (asked === undefined || asked.length === 0) return undefined;
-    asked.forbidTransfer();
-    if (this.#reverse && !this.#hasDelivered) {
-      this.#passedEnd = asked.offset(asked.length - 1) + 1;
-      this.#truncationWatch.delivered(asked);
-    }
-    this.#hasDelivered = true;
-    this.#hasToldCaughtUp = false;
-    this.#left -= asked.length;
-    this.#target.reached?.(this.#passedEnd);
-    if (this.#reverse) return asked.reversed();
-    return asked.nextOffset >= this.#seenEnd ? asked.atEnd() : asked;
-  }
-
-  #moveBelow(batch: RecordBatch): RecordBatch {
-    this.#to = batch.firstOffset;
-    if (batch.length > 0) this.#takenBytes += batch.frameBytes;
-    return batch.rest(batch.countBefore(this.#from));
-  }
-
-  /** `undefined` while the time of the start is not reached. */
-  #moveBehind(batch: RecordBatch): RecordBatch | undefined {
+  /** Moves behind the batch, and returns its records below `to`, or `undefined` if all lie before the start time. */
+  movePast(batch: RecordBatch): RecordBatch | undefined {
     const timestamp = this.#startTimestamp;
-    this.#from = this.#passedEnd = batch.nextOffset;
+    this.from = batch.nextOffset;
     const index = timestamp === undefined ? 0 : batch.indexOfTimestamp(timestamp);
     if (index < 0) return undefined;
     if (timestamp !== undefined) this.#seek(undefined);
     const rest = batch.rest(index);
-    const inRange = this.#from > this.#to ? rest.first(rest.countBefore(this.#to)) : rest;
-    if (inRange.length > 0) this.#truncationWatch.delivered(inRange);
+    const inRange = this.from > this.to ? rest.first(rest.countBefore(this.to)) : rest;
+    if (inRange.length > 0) this.#cursor.truncationWatch.delivered(inRange);
     return inRange;
   }
 
-  #seek(timestamp: number | undefined): void {
-    this.#startTimestamp = timestamp;
-    if (this.#filter !== undefined) this.#filter.sought = timestamp ?? Infinity;
+  /** Returns the batch as the caller gets it: with `caughtUp` set if it reaches the end of the stream. */
+  deliver(asked: RecordBatch): RecordBatch {
+    this.#hasDelivered = true;
+    this.#hasToldCaughtUp = false;
+    return asked.nextOffset >= this.seenEnd ? asked.atEnd() : asked;
   }
 
-  #givesUp(): boolean {
-    if (this.#filter === undefined || this.#startTimestamp !== undefined || this.#from >= this.#seenEnd) return false;
-    return this.#target.givesUp?.(this.#reverse ? this.#to : this.#from, this.#filter.passedBytes) === true;
+  /** Returns true once each time that the read catches up, when `onCaughtUp` is due. */
+  noteCaughtUp(): boolean {
+    if (this.#hasToldCaughtUp || this.from < this.seenEnd) return false;
+    return (this.#hasToldCaughtUp = true);
   }
 
-  /** `isGap`: the reader is about to be told of removed records, and must have the earlier ones first. */
-  *#hold(asked: RecordBatch | undefined, isGap: boolean): Steps<RecordBatch> {
-    if (asked !== undefined) {
-      yield* this.#release(false);
-      this.#held = asked;
-    }
-    const isCaughtUp = Math.min(this.#from, this.#to) >= this.#seenEnd;
-    // Who has kept up with records that did not match wants the next one too.
-    if (isCaughtUp && this.#startTimestamp === undefined && this.#from > this.#start.offset) this.#hasDelivered = true;
-    if (isCaughtUp || isGap || this.#from >= this.#to || this.#left <= 0) yield* this.#release(isCaughtUp);
+  /** A filtered follower that has passed records and caught up hears of later trims, even if no record matched. */
+  keptUp(): void {
+    if (this.#startTimestamp === undefined && this.from > this.#cursor.start.offset) this.#hasDelivered = true;
   }
 
-  *#release(isCaughtUp: boolean): Steps<RecordBatch> {
-    const held = this.#held;
-    this.#held = undefined;
-    if (held !== undefined) yield isCaughtUp ? held.atEnd() : held;
+  /** Returns the next batch of the memtable, or `undefined` at the end of its durable records. */
+  readMemory(): RecordBatch | undefined {
+    const { source, target } = this.#cursor;
+    this.seenEnd = source.tail.durableNextOffset(target.streamId, NOTHING_STORED);
+    const frames = source.tail.unflushed.read(target.streamId, this.from, this.#readBytes());
+    return frames && this.#cursor.decode(frames, this.from, Infinity);
   }
 
-  #readBytes(): number {
-    if (this.#reverse) return Math.max(READ_BYTES_REVERSE, Math.min(READ_BYTES, this.#takenBytes));
-    const records = Math.min(this.#toRead(this.#options.limit ?? Infinity), this.#to - this.#from);
-    return this.#target.readBytes ?? (records <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
-  }
-
-  /** How many records may have to be read to deliver so many. */
-  #toRead(records: number): number {
-    return this.#filter?.isByContent === true ? Infinity : records;
-  }
-
-  #isInMemory(): boolean {
-    const first = this.#source.tail.unflushed.firstOffset(this.#target.streamId) ?? Infinity;
-    return (this.#reverse ? this.#to - 1 : this.#from) >= first;
-  }
-
-  /** `undefined` at the end. */
-  #readMemory(): RecordBatch | undefined {
-    const { streamId, name } = this.#target;
-    const { tail } = this.#source;
-    const origin = { name: `the memtable of ${name}`, baseOffset: 0 };
-    if (!this.#reverse) {
-      this.#seenEnd = tail.durableNextOffset(streamId, NOTHING_STORED);
-      const frames = tail.unflushed.read(streamId, this.#from, this.#readBytes());
-      return frames && RecordBatch.decode(frames, origin, this.#from, Infinity, this.#memory);
-    }
-    const first = tail.unflushed.firstOffset(streamId) as number;
-    // One record takes one frame, which is the least that is returned.
-    const maxBytes = this.#left === 1 && this.#filter === undefined ? 1 : this.#readBytes();
-    const frames = tail.unflushed.readBefore(streamId, this.#to, maxBytes);
-    if (frames === undefined) return RecordBatch.empty(first);
-    const batch = RecordBatch.decode(frames, origin, first, this.#to, this.#memory);
-    // Offsets that a salvage found lost have a frame without records.
-    return batch.length > 0
-      ? batch
-      : RecordBatch.empty(Math.max(first, readFrameHeader(viewOf(frames), 0).firstOffset));
-  }
-
-  /** The batches of the runs that one lookup finds. It ends early when a removal has made that answer stale. */
-  async *#readRuns(locator: Locator): RunBatches {
-    const { segments, watcher, tail } = this.#source;
-    const { streamId, expired } = this.#target;
-    const reverse = this.#reverse;
-    const filter = this.#filter;
-    const truncations = this.#truncations;
-    const found = await (reverse ? this.#findBelow(locator) : this.#findFrom(locator));
-    if (!reverse && this.#from < found.firstOffset) {
-      if (this.#held !== undefined) yield RecordBatch.empty(this.#from);
+  /** Yields the batches of the runs that one lookup finds. It ends early if a trim or truncation outdates them. */
+  async *readRuns(locator: Locator): RunBatches {
+    const cursor = this.#cursor;
+    const { source, target, options, filter, memory, truncations } = cursor;
+    const { expired, streamId } = target;
+    const found = await this.#find(locator);
+    if (this.from < found.firstOffset) {
+      // The empty batch releases the held records, which the caller must have before it hears of the trim.
+      if (cursor.held?.batch !== undefined) yield RecordBatch.empty(this.from);
       yield this.#skipTo(found.firstOffset);
     }
-    const lowest = Math.max(this.#from, found.firstOffset);
-    const limit = this.#toRead(this.#left);
-    const prefetch = segments.prefetch(found.runs, { from: lowest, to: this.#to, limit, filter });
-    for (const held of found.runs) {
-      const voidFrom = reverse ? Infinity : tail.unflushed.voidFrom(streamId, found.epoch);
-      const run = voidFrom < held.endOffset ? { ...held, endOffset: voidFrom } : held;
-      if (!reverse && run.endOffset <= this.#from) return;
-      const from = Math.max(this.#from, lowest);
-      const isPlain = !reverse && isReadAsUnfiltered(run, filter);
-      // Such a batch covers its chunk, also where that ends in a gap behind the reading's end.
-      const to = isPlain ? Infinity : this.#to;
+    const limit = cursor.recordsToRead(cursor.left);
+    const prefetch = source.segments.prefetch(found.runs, { from: this.from, to: this.to, limit, filter });
+    for (const stored of found.runs) {
+      const voidFrom = source.tail.unflushed.voidFrom(streamId, found.epoch);
+      const run = voidFrom < stored.endOffset ? { ...stored, endOffset: voidFrom } : stored;
+      const { from } = this;
+      if (run.endOffset <= from) return;
+      const isPlain = isReadAsUnfiltered(run, filter);
+      // Such a run is scanned without an end, so that each batch ends where its chunk does, even if the chunk's last
+      // offsets have no records and lie behind `to`. `movePast` drops the records from `to` on.
+      const to = isPlain ? Infinity : this.to;
       const batches =
-        (this.#options.follow === true && isPlain ? watcher?.scan(run, from, prefetch) : undefined) ??
-        segments.scan(run, from, { to, reverse, filter, memory: this.#memory, readBytes: this.#readBytes(), prefetch });
+        (options.follow === true && isPlain ? source.watcher?.scan(run, from, prefetch) : undefined) ??
+        source.segments.scan(run, from, { to, reverse: false, filter, memory, readBytes: this.#readBytes(), prefetch });
       for await (const batch of batches) {
-        if (await locator.isOvertaken(Math.max(this.#from, batch.firstOffset))) return;
-        if (this.#wasTruncated(truncations)) return;
-        assert(reverse || batch.nextOffset > this.#from, 'a batch moves on');
-        if (!reverse && filter !== undefined && batch.length === 0)
-          this.#truncationWatch.skipped(batch.nextOffset, found.epoch);
-        if (expired?.isIn(batch, this.#from) === true) yield* this.#around(expired, batch);
-        else yield batch;
+        if (await locator.isOvertaken(Math.max(this.from, batch.firstOffset))) return;
+        if (cursor.wasTruncated(truncations)) return;
+        assert(batch.nextOffset > this.from, 'a batch moves on');
+        if (filter !== undefined && batch.length === 0) cursor.truncationWatch.skipped(batch.nextOffset, found.epoch);
+        if (expired?.isIn(batch, this.from) !== true) yield batch;
+        else yield* expired.around(batch, this.from, this.to, filter !== undefined);
       }
-      if (this.#wasTruncated(truncations)) return;
-      // The rest of a run may hold no records, after key compaction or a salvage.
-      if (reverse) {
-        if (run.firstOffset <= found.firstOffset) this.#endAt(found.firstOffset);
-        else this.#to = run.firstOffset;
-        if (this.#to <= this.#from) return;
-      } else if (run.endOffset > this.#from) {
-        const rest = RecordBatch.empty(run.endOffset);
-        yield* expired === undefined ? [rest] : this.#around(expired, rest);
-      }
+      if (cursor.wasTruncated(truncations)) return;
+      if (run.endOffset <= this.from) continue;
+      // The run's last offsets have no records, as after key compaction. An empty batch moves the cursor past them.
+      const rest = RecordBatch.empty(run.endOffset);
+      yield* expired?.around(rest, this.from, this.to, filter !== undefined) ?? [rest];
     }
-    if (reverse && found.runs.length === 0) this.#endAt(found.firstOffset);
   }
 
-  async #findFrom(locator: Locator): Promise<FoundRuns> {
-    const { tail } = this.#source;
-    const { streamId, expired } = this.#target;
-    const { signal } = this.#options;
-    // Memory first: a flush may empty it after the coordinator has answered.
-    const inMemory = tail.durableNextOffset(streamId, NOTHING_STORED);
-    const found = await locator.find(this.#from);
-    this.#seenEnd = Math.max(inMemory, tail.durableNextOffset(streamId, found));
-    if (await this.#truncationWatch.wasTruncated(found)) throw truncated(this.#target, this.#passedEnd);
-    if (expired !== undefined) await expired.look(found, !this.#start.exact && !this.#hasDelivered);
-    if (signal?.aborted === true) throw readAborted(signal);
+  async #find(locator: Locator): Promise<FoundRuns> {
+    const { source, target, start, options, truncationWatch } = this.#cursor;
+    // The memtable is asked before the lookup too. A flush that the answer does not include yet may empty it meanwhile.
+    const inMemory = source.tail.durableNextOffset(target.streamId, NOTHING_STORED);
+    const found = await locator.find(this.from);
+    this.seenEnd = Math.max(inMemory, source.tail.durableNextOffset(target.streamId, found));
+    if (await truncationWatch.wasTruncated(found)) throw truncated(target, this.from);
+    if (target.expired !== undefined) await target.expired.look(found, !start.exact && !this.#hasDelivered);
+    if (options.signal?.aborted === true) throw readAborted(options.signal);
     return found;
   }
 
-  async #findBelow(locator: Locator): Promise<FoundRuns> {
-    const found = await locator.find(this.#to, true);
-    // Only the epoch tells of a truncation by another process.
-    if (found.epoch > this.#epoch && this.#hasDelivered) {
-      const above = await this.#source.coordinator.findRuns(this.#target.streamId, this.#passedEnd - 1, ONE_RUN);
-      if (await this.#truncationWatch.wasTruncated(above)) throw truncated(this.#target, this.#passedEnd);
-    }
-    this.#epoch = Math.max(this.#epoch, found.epoch);
-    checkReadable(this.#source, this.#options.signal, this.#halt);
-    return found;
-  }
-
-  #around(expired: ExpiredTombstones, batch: RecordBatch): Iterable<RecordBatch> {
-    return expired.around(batch, this.#from, this.#to, this.#filter !== undefined);
-  }
-
-  /** The reader goes on at the log start, also where that is in no segment yet: it is looked for in memory then. */
+  /**
+   * Handles a trim that has overtaken the read: throws, or returns an empty batch that moves the cursor to the log
+   * start. If no segment holds the log start yet, the next pass finds it in the memtable.
+   */
   #skipTo(firstOffset: number): RecordBatch {
-    if (this.#start.exact || this.#hasDelivered) {
-      if (!skipsTrimmed(this.#options)) throw trimmed(this.#target, this.#from, firstOffset);
-      this.#options.skipped?.(this.#from, Math.min(firstOffset, this.#to));
+    const { target, start, options } = this.#cursor;
+    if (start.exact || this.#hasDelivered) {
+      if (!skipsTrimmed(options)) throw trimmed(target, this.from, firstOffset);
+      options.skipped?.(this.from, Math.min(firstOffset, this.to));
     }
     return RecordBatch.empty(firstOffset);
   }
 
-  /** Ends a backward reading at the log start. What it began with below that was removed. */
+  #seek(timestamp: number | undefined): void {
+    this.#startTimestamp = timestamp;
+    if (this.#cursor.filter !== undefined) this.#cursor.filter.sought = timestamp ?? Infinity;
+  }
+
+  #readBytes(): number {
+    const records = Math.min(this.#cursor.recordsToRead(this.#cursor.options.limit ?? Infinity), this.to - this.from);
+    return this.#cursor.target.readBytes ?? (records <= FEW_RECORDS_MAX ? READ_BYTES_FEW : READ_BYTES);
+  }
+}
+
+/**
+ * Reads towards older records, and never follows. It stands just above `to - 1`: each offset from `to` up to the start
+ * has been delivered, dropped by the filter or found removed, and [`from`, `to`) is left to read. Only `to` moves.
+ */
+class Backward {
+  readonly from: number;
+  to: number;
+  /** One past the first record delivered, which is the newest, or 0 before. A truncation below it fails the read. */
+  passedEnd: number = 0;
+  readonly #cursor: Cursor;
+  /** The bytes read so far. Requests grow with them, so a short read fetches little and a long one seldom asks. */
+  #takenBytes: number = 0;
+  /** The stream's latest epoch that is known to have left the delivered records in place. */
+  #epoch: number;
+
+  constructor(cursor: Cursor) {
+    this.#cursor = cursor;
+    this.from = (cursor.start.endOffset ?? -1) + 1;
+    this.to = cursor.start.offset;
+    this.#epoch = cursor.start.epoch;
+  }
+
+  get nextToRead(): number {
+    return this.to - 1;
+  }
+
+  /** Another read could go on with the records below this offset. */
+  get resumeOffset(): number {
+    return this.to;
+  }
+
+  /** Leaves out the offsets from `truncatedAt` on, which are gone, and returns whether nothing is left to read. */
+  endsHere(truncatedAt: number): boolean {
+    this.to = Math.min(this.to, truncatedAt);
+    return this.to <= this.from;
+  }
+
+  /** Moves below the batch, and returns its records at or above `from`. */
+  movePast(batch: RecordBatch): RecordBatch {
+    this.to = batch.firstOffset;
+    if (batch.length > 0) this.#takenBytes += batch.frameBytes;
+    return batch.rest(batch.countBefore(this.from));
+  }
+
+  /** Returns the batch as the caller gets it, with the newest record first. */
+  deliver(asked: RecordBatch): RecordBatch {
+    if (this.passedEnd === 0) {
+      this.passedEnd = asked.offset(asked.length - 1) + 1;
+      this.#cursor.truncationWatch.delivered(asked);
+    }
+    return asked.reversed();
+  }
+
+  /** Returns the memtable's last records below `to`. Without any, it returns an empty batch that moves `to` down. */
+  readMemory(): RecordBatch {
+    const { source, target, filter, left } = this.#cursor;
+    const first = source.tail.unflushed.firstOffset(target.streamId) as number;
+    // The memtable returns at least one frame, which is enough for a read that wants only one more record.
+    const maxBytes = left === 1 && filter === undefined ? 1 : this.#readBytes();
+    const frames = source.tail.unflushed.readBefore(target.streamId, this.to, maxBytes);
+    if (frames === undefined) return RecordBatch.empty(first);
+    const batch = this.#cursor.decode(frames, first, this.to);
+    if (batch.length > 0) return batch;
+    // Where the recovery of a corrupt WAL gave up records, a frame without records stands for their offsets.
+    return RecordBatch.empty(Math.max(first, readFrameHeader(viewOf(frames), 0).firstOffset));
+  }
+
+  /** Yields the batches of the runs that one lookup finds. It ends early if a trim or truncation outdates them. */
+  async *readRuns(locator: Locator): RunBatches {
+    const cursor = this.#cursor;
+    const { source, filter, memory, truncations } = cursor;
+    const found = await this.#find(locator);
+    const from = Math.max(this.from, found.firstOffset);
+    const limit = cursor.recordsToRead(cursor.left);
+    const prefetch = source.segments.prefetch(found.runs, { from, to: this.to, limit, filter });
+    for (const run of found.runs) {
+      const scan = { to: this.to, reverse: true, filter, memory, readBytes: this.#readBytes(), prefetch };
+      for await (const batch of source.segments.scan(run, from, scan)) {
+        if (await locator.isOvertaken(Math.max(this.from, batch.firstOffset))) return;
+        if (cursor.wasTruncated(truncations)) return;
+        yield batch;
+      }
+      if (cursor.wasTruncated(truncations)) return;
+      // The run's first offsets may have no records, as after key compaction, so no batch has moved `to` below them.
+      if (run.firstOffset <= found.firstOffset) this.#endAt(found.firstOffset);
+      else this.to = run.firstOffset;
+      if (this.to <= this.from) return;
+    }
+    if (found.runs.length === 0) this.#endAt(found.firstOffset);
+  }
+
+  async #find(locator: Locator): Promise<FoundRuns> {
+    const { source, target, options, halt, truncationWatch } = this.#cursor;
+    const found = await locator.find(this.to, true);
+    // A higher epoch is the only sign that another process has truncated the stream, and perhaps delivered records.
+    if (found.epoch > this.#epoch && this.passedEnd > 0) {
+      const above = await source.coordinator.findRuns(target.streamId, this.passedEnd - 1, ONE_RUN);
+      if (await truncationWatch.wasTruncated(above)) throw truncated(target, this.passedEnd);
+    }
+    this.#epoch = Math.max(this.#epoch, found.epoch);
+    checkReadable(source, options.signal, halt);
+    return found;
+  }
+
+  /** Ends the read at the log start, and reports the offsets that it wanted and a trim has removed since it began. */
   #endAt(firstOffset: number): void {
-    const from = Math.max(this.#start.firstOffset, this.#from);
-    const to = Math.min(this.#to, firstOffset);
-    this.#to = 0;
+    const { target, start, options } = this.#cursor;
+    const from = Math.max(start.firstOffset, this.from);
+    const to = Math.min(this.to, firstOffset);
+    this.to = 0;
     if (to <= from) return;
-    if (this.#options.onTrimmed === 'error') throw overtaken(this.#target.name, from, to, firstOffset);
-    this.#options.skipped?.(from, to);
+    if (options.onTrimmed === 'error') throw overtaken(target.name, from, to, firstOffset);
+    options.skipped?.(from, to);
+  }
+
+  #readBytes(): number {
+    return Math.max(READ_BYTES_REVERSE, Math.min(READ_BYTES, this.#takenBytes));
+  }
+}
+
+/**
+ * The latest matches of a follower with a filter. The last batch before the end of the stream must have `caughtUp` set,
+ * but the cursor only knows that a batch is the last once it has read the rest. So each batch waits here until then, or
+ * until the next match. While it waits, the caller has had every match below it, though the cursor stands further on.
+ */
+class HeldBatch {
+  batch: RecordBatch | undefined;
+  readonly #forward: Forward;
+
+  constructor(forward: Forward) {
+    this.#forward = forward;
+  }
+
+  /**
+   * Called after each move of the cursor, with the matches that it found. New matches release the held batch and take
+   * its place. Nothing stays held if the read has caught up or reached its end, or if the cursor says `mustRelease`.
+   */
+  *step(matches: RecordBatch | undefined, mustRelease: boolean): Steps<RecordBatch> {
+    if (matches !== undefined) {
+      yield* this.release(false);
+      this.batch = matches;
+    }
+    const { from, to, seenEnd } = this.#forward;
+    const isCaughtUp = Math.min(from, to) >= seenEnd;
+    if (isCaughtUp) this.#forward.keptUp();
+    if (isCaughtUp || mustRelease || from >= to) yield* this.release(isCaughtUp);
+  }
+
+  *release(isCaughtUp: boolean): Steps<RecordBatch> {
+    const { batch } = this;
+    this.batch = undefined;
+    if (batch !== undefined) yield isCaughtUp ? batch.atEnd() : batch;
   }
 }
 

@@ -26,10 +26,11 @@ export interface Locator {
   sleep(): Promise<void>;
 }
 
+type LocatorSource = { readonly coordinator: RunCoordinator; readonly removals: Removals };
+
 /** Asks the coordinator itself. */
 export class DirectLocator implements Locator {
-  readonly #coordinator: RunCoordinator;
-  readonly #removals: Removals;
+  readonly #source: LocatorSource;
   readonly #streamId: number;
   readonly #follower: Follower;
   /** Counts of removals: when the last step ended, and at the last lookup. */
@@ -42,26 +43,19 @@ export class DirectLocator implements Locator {
   #runsBefore = 1;
 
   /** `known` answers the first `find`. */
-  constructor(
-    coordinator: RunCoordinator,
-    removals: Removals,
-    streamId: number,
-    follower: Follower,
-    known?: FoundRuns,
-  ) {
+  constructor(source: LocatorSource, streamId: number, follower: Follower, known?: FoundRuns) {
     this.#known = known;
-    this.#coordinator = coordinator;
-    this.#removals = removals;
+    this.#source = source;
     this.#streamId = streamId;
     this.#follower = follower;
-    this.#steppedAt = removals.count;
+    this.#steppedAt = source.removals.count;
   }
 
   async find(offset: number, reverse = false): Promise<FoundRuns> {
-    this.#steppedAt = this.#lookedAt = this.#removals.count;
+    this.#steppedAt = this.#lookedAt = this.#source.removals.count;
     const found = reverse
-      ? await this.#coordinator.findRunsBefore(this.#streamId, offset, this.#runsBefore)
-      : (this.#known ?? (await this.#coordinator.findRuns(this.#streamId, offset, FIND_LIMITS)));
+      ? await this.#source.coordinator.findRunsBefore(this.#streamId, offset, this.#runsBefore)
+      : (this.#known ?? (await this.#source.coordinator.findRuns(this.#streamId, offset, FIND_LIMITS)));
     this.#runsBefore = moreRuns(this.#runsBefore);
     this.#known = undefined;
     this.#epoch = found.epoch;
@@ -71,9 +65,9 @@ export class DirectLocator implements Locator {
 
   /** Looks it up only when something was removed since the last lookup. */
   async isOvertaken(offset: number): Promise<boolean> {
-    if (this.#lookedAt !== this.#removals.count) {
-      this.#lookedAt = this.#removals.count;
-      const { epoch, firstOffset } = await this.#coordinator.findRuns(this.#streamId, offset, ONE_RUN);
+    if (this.#lookedAt !== this.#source.removals.count) {
+      this.#lookedAt = this.#source.removals.count;
+      const { epoch, firstOffset } = await this.#source.coordinator.findRuns(this.#streamId, offset, ONE_RUN);
       if (epoch !== this.#epoch) return true;
       this.#firstOffset = firstOffset;
     }
@@ -82,7 +76,7 @@ export class DirectLocator implements Locator {
 
   hasMore(before: number, offset: number): boolean {
     const since = this.#steppedAt;
-    this.#steppedAt = this.#removals.count;
+    this.#steppedAt = this.#source.removals.count;
     return offset > before || this.#steppedAt !== since;
   }
 

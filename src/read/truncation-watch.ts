@@ -6,23 +6,18 @@ import { type FoundRuns, ONE_RUN, type RunCoordinator } from '../coordinator/coo
 import type { RecordBatch } from '../record/record-batch.ts';
 import type { SegmentAccess } from './segment-access.ts';
 
+type Source = { readonly coordinator: RunCoordinator; readonly segments: SegmentAccess };
+
 export class TruncationWatch {
-  readonly #coordinator: RunCoordinator;
-  readonly #segments: SegmentAccess;
+  readonly #source: Source;
   readonly #streamId: number;
   /** The last record that the reader was given; at first the one in front of where it starts, whoever has that. */
   #last: { readonly offset: number; readonly epoch: number };
   #isGiven = false;
 
   /** `start`: where the reader starts, and the epoch of the stream when that was chosen. */
-  constructor(
-    coordinator: RunCoordinator,
-    segments: SegmentAccess,
-    streamId: number,
-    start: { readonly offset: number; readonly epoch: number },
-  ) {
-    this.#coordinator = coordinator;
-    this.#segments = segments;
+  constructor(source: Source, streamId: number, start: { readonly offset: number; readonly epoch: number }) {
+    this.#source = source;
     this.#streamId = streamId;
     this.#last = { offset: start.offset - 1, epoch: start.epoch };
   }
@@ -50,9 +45,9 @@ export class TruncationWatch {
     const [next] = runs;
     // Only a higher epoch can have come from a truncation, and it may have been right behind the record.
     if (next === undefined || next.epoch <= last.epoch) return false;
-    const [run] = (await this.#coordinator.findRuns(this.#streamId, last.offset, ONE_RUN)).runs;
+    const [run] = (await this.#source.coordinator.findRuns(this.#streamId, last.offset, ONE_RUN)).runs;
     if (run === undefined) return true;
-    const record = await this.#segments.find(run, last.offset);
+    const record = await this.#source.segments.find(run, last.offset);
     if (record === undefined) return false;
     return this.#isGiven ? record.epoch !== last.epoch : record.epoch > last.epoch;
   }

@@ -111,7 +111,8 @@ async function walk(inner: Coordinator, end: number, wanted: number): Promise<[n
     calls += 1;
     return inner.findRunsBefore(...given);
   };
-  const before = new DirectLocator({ findRunsBefore } as Coordinator, new Removals(), 1, new Follower());
+  const source = { coordinator: { findRunsBefore } as Coordinator, removals: new Removals() };
+  const before = new DirectLocator(source, 1, new Follower());
   const found: number[] = [];
   while (found.length < wanted) {
     const { runs } = await before.find(found.at(-1) ?? end, true);
