@@ -4,7 +4,7 @@ import { namingFeed } from '../errors/feed-names.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
 import { refuseOptions } from '../errors/option-names.ts';
-import { RecordIterator } from '../read/record-iterator.ts';
+import { RecordIterator } from '../read/reading.ts';
 import type { FeedDescription, FeedInfo } from '../record/feed-definition.ts';
 import type { ConsumerOffset } from '../stream/stream-offsets.ts';
 import type { StreamContext } from '../stream/context.ts';

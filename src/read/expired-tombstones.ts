@@ -3,21 +3,18 @@ import { markStart, readExpiries } from '../coordinator/expiry-markers.ts';
 import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 
+type Skipped = (from: number, to: number) => void;
+
 export class ExpiredTombstones {
   readonly #coordinator: Coordinator;
   readonly #streamId: number;
   readonly #reference: string;
-  readonly #skipped: (from: number, to: number) => void;
+  readonly #skipped: Skipped;
   #epoch = -1;
   #startedAfter = -1;
   #offsets: readonly number[] = [];
 
-  constructor(
-    coordinator: Coordinator,
-    streamId: number,
-    reference: string,
-    skipped: (from: number, to: number) => void,
-  ) {
+  constructor(coordinator: Coordinator, streamId: number, reference: string, skipped: Skipped) {
     this.#coordinator = coordinator;
     this.#streamId = streamId;
     this.#reference = reference;
@@ -27,11 +24,16 @@ export class ExpiredTombstones {
   /** After each lookup. Runs without gaps cost nothing. A consumer that `isNew` has no offset and has had no record. */
   async look({ runs, nextOffset, epoch }: FoundRuns, isNew: boolean): Promise<void> {
     // A truncation gives the offsets to other records.
-    if (epoch !== this.#epoch) [this.#epoch, this.#startedAfter, this.#offsets] = [epoch, -1, []];
+    if (epoch !== this.#epoch) {
+      this.#epoch = epoch;
+      this.#startedAfter = -1;
+      this.#offsets = [];
+    }
     const hasGaps = runs.some((run) => run.records < run.nextOffset - run.firstOffset);
     if (!hasGaps && !(isNew && (runs.at(-1)?.endOffset ?? nextOffset) < nextOffset)) return;
     const { offsets, start } = await readExpiries(this.#coordinator, this.#streamId, { consumer: this.#reference });
-    const [last, startedAfter] = [offsets.at(-1) ?? -1, start?.offset ?? -1];
+    const last = offsets.at(-1) ?? -1;
+    const startedAfter = start?.offset ?? -1;
     if (isNew && last > startedAfter) await markStart(this.#coordinator, this.#streamId, this.#reference, last);
     this.#startedAfter = Math.max(this.#startedAfter, isNew ? last : startedAfter);
     this.#offsets = offsets.filter((offset) => offset > this.#startedAfter);
@@ -44,7 +46,8 @@ export class ExpiredTombstones {
 
   /** The batch in pieces, with the gaps reported between them. One that `isFiltered` does not show their width. */
   *around(batch: RecordBatch, start: number, endOffset: number, isFiltered: boolean): Generator<RecordBatch> {
-    let [rest, at] = [batch, start];
+    let rest = batch;
+    let at = start;
     for (const offset of this.#offsets) {
       if (offset < at || offset >= Math.min(batch.nextOffset, endOffset)) continue;
       const count = rest.countBefore(offset);

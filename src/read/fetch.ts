@@ -52,6 +52,7 @@ const KEY_HASHES_MAX = 4_096;
 /** All reads of short runs in the thread share it. */
 let shortRunMemory: ArrayBuffer | undefined;
 
+type Scan = ScanPart & { readonly memory: BatchMemory | undefined };
 type Step = readonly [span: ChunkSpan, isRead: boolean];
 type StartedStep = readonly [span: ChunkSpan, chunks: Promise<Iterable<StoredChunk>> | undefined];
 
@@ -89,9 +90,7 @@ export class Fetcher {
   scan(run: FoundRun, from: number, options: ScanOptions = {}): AsyncGenerator<RecordBatch> {
     const part = partOf(run, from, options);
     const fetched = options.prefetch?.take(run, part.readBytes);
-    return fetched === undefined && isStreamed(part)
-      ? this.#stream(part, options.memory)
-      : this.#inSteps(part, options.memory, fetched);
+    return fetched === undefined && isStreamed(part) ? this.#stream(part) : this.#inSteps(part, fetched);
   }
 
   /** For a reader that goes through `runs` in their order; `undefined` where there is nothing to gain. */
@@ -139,8 +138,8 @@ export class Fetcher {
   }
 
   /** Reads of one size, one ahead of the reader, into memory that is used again. They need not end with chunks. */
-  async *#stream(part: ScanPart, memory: BatchMemory | undefined): AsyncGenerator<RecordBatch> {
-    const { run } = part;
+  async *#stream(part: Scan): AsyncGenerator<RecordBatch> {
+    const { run, memory } = part;
     try {
       const index = await this.#indexFor(part);
       const range = this.#rangeOf(run, index?.span(...index.covering(part)) ?? wholeSpan(run), part.readBytes);
@@ -148,7 +147,7 @@ export class Fetcher {
       range.keepsUncompressed = memory === undefined;
       for await (const chunk of streamChunks(this.#sourceOf(run.objectKey, run.byteOffset + run.byteLength), range)) {
         if (chunk.header.firstOffset >= part.to) return;
-        if (holdsRecords(chunk, part)) yield batchOf(chunk, part, memory, chunkBody);
+        if (holdsRecords(chunk, part)) yield batchOf(chunk, part, chunkBody);
       }
     } catch (error) {
       throw await this.#explained(error, run);
@@ -156,11 +155,7 @@ export class Fetcher {
   }
 
   /** Reads of whole chunks. `fetched`: the bytes of the whole run. */
-  async *#inSteps(
-    part: ScanPart,
-    memory: BatchMemory | undefined,
-    fetched?: Promise<Uint8Array>,
-  ): AsyncGenerator<RecordBatch> {
+  async *#inSteps(part: Scan, fetched?: Promise<Uint8Array>): AsyncGenerator<RecordBatch> {
     const { run, reverse, filter } = part;
     const whole = wholeSpan(run);
     try {
@@ -169,7 +164,7 @@ export class Fetcher {
         // Its one batch is made before anything else can use the shared memory.
         const bytes = fetched === undefined ? (this.#readNow(run) ?? (await this.#read(run, whole))) : await fetched;
         for (const chunk of this.chunksIn(run, whole, bytes)) {
-          if (holdsRecords(chunk, part)) yield batchOf(chunk, part, memory, ownChunkBody);
+          if (holdsRecords(chunk, part)) yield batchOf(chunk, part, ownChunkBody);
         }
         return;
       }
@@ -181,7 +176,7 @@ export class Fetcher {
           const { header } = chunk;
           if (filter !== undefined) index?.learn(chunk);
           if (holdsRecords(chunk, part) && filter?.needs(header) !== false) {
-            yield batchOf(chunk, part, memory, fetched === undefined ? chunkBody : ownChunkBody);
+            yield batchOf(chunk, part, fetched === undefined ? chunkBody : ownChunkBody);
           } else if (filter !== undefined && (index !== undefined || header.recordCount > 0)) {
             const { firstOffset, offsetSpan } = header;
             yield* passed(part, { firstOffset, nextOffset: firstOffset + offsetSpan }, chunk.bytes.length);
@@ -242,11 +237,8 @@ export class Fetcher {
     return this.#objects.readNow?.(objectKey, byteOffset, into) === true ? into : undefined;
   }
 
-  #rangeOf(
-    { objectKey, streamId, firstOffset: base }: FoundRun,
-    span: ChunkSpan,
-    readBytes: number,
-  ): Mutable<RunChunks> {
+  #rangeOf(run: FoundRun, span: ChunkSpan, readBytes: number): Mutable<RunChunks> {
+    const { objectKey, streamId, firstOffset: base } = run;
     const { position, length, firstOffset, nextOffset } = span;
     let keyHash = this.#keyHashes.get(objectKey);
     if (keyHash === undefined) this.#keyHashes.set(objectKey, (keyHash = objectKeyHash(objectKey)));
@@ -331,7 +323,7 @@ export class Prefetch {
   }
 }
 
-function partOf(run: FoundRun, from: number, options: ScanOptions): ScanPart {
+function partOf(run: FoundRun, from: number, options: ScanOptions): Scan {
   const { to = run.endOffset, reverse = false, filter, readBytes = reverse ? 0 : REQUEST_BYTES_MAX } = options;
   return {
     run,
@@ -340,6 +332,7 @@ function partOf(run: FoundRun, from: number, options: ScanOptions): ScanPart {
     reverse,
     filter: run.records > 0 && filter?.covers(run) === true ? undefined : filter,
     readBytes: Math.min(readBytes, REQUEST_BYTES_MAX),
+    memory: options.memory,
   };
 }
 
@@ -364,14 +357,9 @@ function holdsRecords({ header }: StoredChunk, { from, to }: RunPart): boolean {
   return header.recordCount > 0 && header.firstOffset < to && header.firstOffset + header.offsetSpan > from;
 }
 
-function batchOf(
-  chunk: StoredChunk,
-  part: RunPart,
-  memory: BatchMemory | undefined,
-  bodyOf: typeof chunkBody,
-): RecordBatch {
+function batchOf(chunk: StoredChunk, { from, to, memory }: Scan, bodyOf: typeof chunkBody): RecordBatch {
   const body = bodyOf(chunk, memory?.body(chunk.header.rawBytes));
-  return RecordBatch.decode(body, originOf(chunk), part.from, part.to, memory);
+  return RecordBatch.decode(body, originOf(chunk), from, to, memory);
 }
 
 export function originOf({ objectKey, position, header }: StoredChunk): BatchOrigin {

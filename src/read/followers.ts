@@ -35,9 +35,7 @@ export class Follower {
   async sleep(): Promise<void> {
     if (this.#woken) return;
     const timer = setInterval(() => undefined, KEEP_ALIVE_INTERVAL);
-    await new Promise<void>((resolve) => {
-      this.#resolve = resolve;
-    });
+    await new Promise<void>((resolve) => void (this.#resolve = resolve));
     clearInterval(timer);
   }
 }
@@ -51,19 +49,12 @@ export class Followers {
     return this.#streams.size;
   }
 
-  /** Whether anybody follows the stream. */
-  has(streamId: number): boolean {
-    return this.#streams.has(streamId);
-  }
-
   count(streamId: number): number {
     return this.#streams.get(streamId)?.size ?? 0;
   }
 
   add(streamId: number, follower: Follower): void {
-    const present = this.#streams.get(streamId);
-    if (present === undefined) this.#streams.set(streamId, new Set([follower]));
-    else present.add(follower);
+    this.#streams.getOrInsertComputed(streamId, () => new Set()).add(follower);
   }
 
   remove(streamId: number, follower: Follower): void {

@@ -1,5 +1,10 @@
 /** The async iterator protocol over items that are usually there at once. */
-import { isPromise, type Soon } from './steps.ts';
+import { onAbort } from '../base/abort-listeners.ts';
+import { queueMicrotask } from '../base/event-loop.ts';
+import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
+import { readAborted } from './cursor.ts';
+import { Halt } from './halt.ts';
+import { isPromise, resume, type Soon, type Steps } from './steps.ts';
 
 type Result<Item> = IteratorResult<Item, undefined>;
 
@@ -60,6 +65,159 @@ export abstract class Reading<Item extends object> implements AsyncGenerator<Ite
     };
     pending.then(settled, settled);
     return (this.#pending = pending);
+  }
+}
+
+interface Divisible<Batch> {
+  readonly length: number;
+  first(count: number): Batch;
+}
+
+/** Batches of a reading. */
+export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends Reading<Batch> {
+  readonly #steps: Steps<Batch>;
+  readonly #halt = new Halt();
+  /** Records that may still be delivered; 0 once it has ended. */
+  #left: number;
+  readonly #signal: AbortSignal | undefined;
+  /** Such a reading always waits, so an abort or a close right after a call of `next` still fails that call. */
+  readonly #isInterruptible: boolean;
+  /** Answers the call that waits. */
+  #answer: ((batch: Soon<Batch | undefined>) => void) | undefined;
+  /** What the next call fails with. */
+  #interruption: { readonly error: unknown } | undefined;
+
+  constructor(steps: (halt: Halt) => Steps<Batch>, limit: number, follows: boolean = false, signal?: AbortSignal) {
+    super();
+    this.#steps = steps(this.#halt);
+    this.#left = limit;
+    this.#signal = signal;
+    this.#isInterruptible = follows || signal !== undefined;
+    if (this.#isInterruptible) this.#halt.onInterrupt = (error) => this.#fail(error);
+  }
+
+  pull(): Soon<Batch | undefined> {
+    const interruption = this.#interruption;
+    this.#interruption = undefined;
+    if (interruption !== undefined) throw interruption.error;
+    if (this.#left === 0) return undefined;
+    if (this.#isInterruptible) return this.#wait(undefined);
+    const { value } = this.#steps.next();
+    return isPromise(value) ? this.#wait(value) : this.#take(value ?? undefined);
+  }
+
+  end(): void {
+    this.#interruption = undefined;
+    this.#interrupt();
+    this.#answer?.(undefined);
+  }
+
+  override reuseMemory(): void {
+    this.#halt.reusesMemory = true;
+  }
+
+  #take(found: Batch | undefined): Batch | undefined {
+    const batch = found?.first(this.#left);
+    if (batch === undefined || batch.length === this.#left) this.#stop();
+    else this.#left -= batch.length;
+    return batch;
+  }
+
+  #wait(promise: Promise<unknown> | undefined): Promise<Batch | undefined> {
+    return new Promise((resolve) => {
+      // Only while a call waits: a reading that is dropped half way must not stay on the signal.
+      const signal = this.#signal;
+      const leave = signal && onAbort(signal, () => this.#fail(readAborted(signal)));
+      // V8 allocates a function literal that is assigned to a property in the old generation. From there, it would keep
+      // the promise and its batch until a full collection.
+      const answer = (batch: Soon<Batch | undefined>): void => {
+        this.#answer = undefined;
+        leave?.();
+        resolve(batch);
+      };
+      this.#answer = answer;
+      resume(this.#steps, promise).then(
+        (batch) => this.#answer?.(this.#take(batch)),
+        (error: unknown) => this.#fail(error),
+      );
+    });
+  }
+
+  #fail(error: unknown): void {
+    if (this.#left === 0) return;
+    this.#interrupt();
+    if (this.#answer === undefined) this.#interruption = { error };
+    else this.#answer(Promise.reject(error));
+  }
+
+  /** While a call waits, this may come from a listener that the cursor has called. A running generator cannot end. */
+  #interrupt(): void {
+    if (this.#answer === undefined) {
+      this.#stop();
+      return;
+    }
+    this.#left = 0;
+    queueMicrotask(() => this.#steps.return());
+    this.#halt.set();
+  }
+
+  /** A request that the cursor waits for runs on, and its answer is dropped. */
+  #stop(): void {
+    this.#left = 0;
+    this.#halt.set();
+    this.#steps.return();
+  }
+}
+
+interface Records<Item> {
+  /** Read anew before each record. */
+  readonly length: number;
+  record(index: number): Item;
+}
+
+/** Records one by one. */
+export class RecordIterator<Item extends object = StreamRecord> extends Reading<Item> {
+  readonly #batches: Reading<Records<Item>>;
+  readonly #signal: AbortSignal | undefined;
+  #batch: Records<Item> | undefined;
+  #index = 0;
+  #isEnded = false;
+
+  constructor(batches: Reading<Records<Item>>, signal: AbortSignal | undefined) {
+    super();
+    this.#batches = batches;
+    this.#signal = signal;
+  }
+
+  pull(): Soon<Item | undefined> {
+    const batch = this.#batch;
+    if (batch === undefined || this.#index >= batch.length) return this.#advance();
+    if (this.#signal?.aborted !== true) return batch.record(this.#index++);
+    this.end();
+    throw readAborted(this.#signal);
+  }
+
+  end(): void {
+    this.#isEnded = true;
+    this.#batch = undefined;
+    this.#batches.end();
+  }
+
+  override reuseMemory(): void {
+    this.#batches.reuseMemory?.();
+  }
+
+  #advance(): Soon<Item | undefined> {
+    this.#batch = undefined;
+    const next = this.#batches.pull();
+    return isPromise(next) ? next.then((batch) => this.#begin(batch)) : this.#begin(next);
+  }
+
+  #begin(batch: Records<Item> | undefined): Soon<Item | undefined> {
+    if (batch === undefined || this.#isEnded) return undefined;
+    this.#batch = batch;
+    this.#index = 0;
+    return this.pull();
   }
 }
 

@@ -36,11 +36,8 @@ export class RunCounts {
     if (offset >= run.nextOffset) return run.records;
     if (isDense(run)) return offset - run.firstOffset;
     const name = `${run.objectKey}:${run.byteOffset}`;
-    const key = `${name}:${offset}`;
-    const counting =
-      this.#counting.get(key) ?? this.#count(name, run, offset).finally(() => this.#counting.delete(key));
-    this.#counting.set(key, counting);
-    return counting;
+    const count = (key: string) => this.#count(name, run, offset).finally(() => this.#counting.delete(key));
+    return this.#counting.getOrInsertComputed(`${name}:${offset}`, count);
   }
 
   /**

@@ -3,6 +3,7 @@
  * removed what they have delivered, and which of what they were told of segments is void. None is forgotten when it is
  * flushed: an answer that was given before the flush says nothing of it, however late it is looked at.
  */
+import { partition } from '../segment/footer.ts';
 import type { StoredEnd } from './stream-info.ts';
 
 /** A truncation that no later one reaches below: `index` counts all of the stream. */
@@ -23,8 +24,7 @@ export class Truncations {
   readonly #streams = new Map<number, StreamTruncations>();
 
   add(streamId: number, { nextOffset, epoch }: StoredEnd): void {
-    const truncations = this.#streams.get(streamId) ?? { count: 0, lowest: [] };
-    this.#streams.set(streamId, truncations);
+    const truncations = this.#streams.getOrInsertComputed(streamId, () => ({ count: 0, lowest: [] }));
     while (truncations.lowest.length > 0 && (truncations.lowest.at(-1) as LoggedTruncation).nextOffset >= nextOffset)
       truncations.lowest.pop();
     truncations.lowest.push({ index: truncations.count, epoch, nextOffset });
@@ -51,12 +51,6 @@ export class Truncations {
 
 /** Where the first truncation whose `field` is at least `since` lets the stream go on; `Infinity` when none is. */
 function lowestFrom(truncations: readonly LoggedTruncation[], field: 'index' | 'epoch', since: number): number {
-  let low = 0;
-  let high = truncations.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((truncations[middle] as LoggedTruncation)[field] >= since) high = middle;
-    else low = middle + 1;
-  }
+  const low = partition(0, truncations.length, (index) => (truncations[index] as LoggedTruncation)[field] < since);
   return truncations[low]?.nextOffset ?? Infinity;
 }

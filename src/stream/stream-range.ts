@@ -3,8 +3,7 @@ import { onAbort } from '../base/abort-listeners.ts';
 import { type FoundRuns, ONE_RUN } from '../coordinator/coordinator.ts';
 import { NOTHING_STORED } from '../read/cursor.ts';
 import { Follower } from '../read/followers.ts';
-import { type Sighting, sightingOf } from '../read/watch.ts';
-import type { Watched } from '../read/watcher.ts';
+import { type Sighting, sightingOf, type Watched } from '../read/watcher.ts';
 import type { StreamContext } from './context.ts';
 import type { Stream } from './stream.ts';
 

@@ -3,7 +3,7 @@ import { READ_COST } from '../../base/loop-share.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { checkOffset, outOfRange } from '../../errors/offset-checks.ts';
 import { checkReadable } from '../../read/cursor.ts';
-import { BatchIterator } from '../../read/batch-iterator.ts';
+import { BatchIterator } from '../../read/reading.ts';
 import type { Halt } from '../../read/halt.ts';
 import { LostObjects } from '../../read/lost-objects.ts';
 import { isOutage } from '../../object/retry.ts';
