@@ -1,7 +1,7 @@
 /**
- * Decoded chunks in memory, bounded by bytes, for point reads. A chunk is kept no sooner than the second time that it
- * is asked for: reads here and there in a large store would push out what others come back to, and pay for memory that
- * nobody looks at again.
+ * Caches decoded chunks for point reads, up to a number of bytes. A chunk is cached no sooner than the second time that
+ * it is read. Otherwise random reads in a large store would evict the chunks that other reads come back to, and would
+ * spend time on keeping chunks that nobody reads again.
  */
 import type { LRUCache } from 'lru-cache';
 import { assert } from '../base/assert.ts';
@@ -10,7 +10,10 @@ import { isWorthReleasing, releaseMemory } from '../base/release-memory.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { lru } from '../base/lru.ts';
 
-/** A full cache takes one in so many chunks that come back, because keeping one costs as much as several reads. */
+/**
+ * A full cache admits only one in this many of the chunks that are read again, because keeping a chunk costs as much as
+ * several reads. In return, it adapts that much more slowly when other chunks become popular.
+ */
 const ADMITTED_EVERY = 16;
 
 interface CachedBatch {
@@ -19,23 +22,29 @@ interface CachedBatch {
   readonly body: Uint8Array | undefined;
 }
 
-/** It has reached the old generation. Reads that were just given its batch have their copy by the end of the turn. */
+/**
+ * Frees an evicted chunk's buffer, which has lived so long that only a full garbage collection would free it. This
+ * waits for the next turn of the event loop, by which reads that just got the batch have copied their record.
+ */
 function free({ body }: CachedBatch): void {
   if (body !== undefined && isWorthReleasing(body)) setImmediate(() => releaseMemory(body));
 }
 
 export class BatchCache<Name extends string | number> {
   readonly #batches: LRUCache<Name, CachedBatch>;
-  /** Bytes of chunks that were read and not kept, for as long as the cache would hold them. */
+  /**
+   * The sizes of chunks that were read but not cached. They are remembered for as long as they would have stayed in the
+   * cache.
+   */
   readonly #passed: LRUCache<Name, number>;
-  /** Chunks whose first read is in progress. */
+  /** The chunks that `admits` has refused, and whose uncached read is still in progress. */
   readonly #reading = new Set<Name>();
   readonly #grown: ((bytes: number) => void) | undefined;
   #maxBytes: number;
-  /** Chunks that came back while the cache was full. */
+  /** Counts the chunks that were read again while the cache was full. */
   #returns = 0;
 
-  /** `grown` is called with each change of the bytes held, negative when they shrink. */
+  /** `grown` is called with each change in the number of cached bytes, which is negative when the cache shrinks. */
   constructor(maxBytes: number, grown?: (bytes: number) => void) {
     this.#grown = grown;
     this.#maxBytes = maxBytes;
@@ -57,7 +66,10 @@ export class BatchCache<Name extends string | number> {
     return this.#batches.get(name)?.batch;
   }
 
-  /** Whether a chunk that is not here is to be kept. If not, it is noted as asked for: `passed` or `failed` follows. */
+  /**
+   * Decides whether the caller should `keep` a chunk that is not cached. After `false`, the caller reads the chunk
+   * without caching it, and must then call `passed` or `failed`.
+   */
   admits(name: Name): boolean {
     if (this.#reading.delete(name)) return true;
     const bytes = this.#passed.peek(name);
@@ -69,18 +81,18 @@ export class BatchCache<Name extends string | number> {
     return false;
   }
 
-  /** A chunk of so many bytes was read and not kept. */
+  /** Notes that a chunk of this size was read and not cached, so that its next read may cache it. */
   passed(name: Name, bytes: number): void {
-    // Otherwise somebody else has asked for it meanwhile, and keeps it.
+    // If the name is gone, a second read has asked for the chunk meanwhile and was told to cache it.
     if (this.#reading.delete(name)) this.#passed.set(name, bytes);
   }
 
-  /** A chunk could not be read. */
+  /** Notes that the read of a chunk which `admits` refused has failed. */
   failed(name: Name): void {
     this.#reading.delete(name);
   }
 
-  /** `body`: the batch's memory, which is freed when it is evicted. */
+  /** Caches a batch. `body` is the batch's buffer, which is freed when the batch is evicted. */
   keep(name: Name, batch: RecordBatch, bytes: number, body?: Uint8Array): void {
     assert(!this.#batches.has(name), 'a batch is kept once');
     const before = this.#batches.calculatedSize;

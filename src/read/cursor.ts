@@ -1,7 +1,38 @@
 /**
- * Reads a stream in batches, in either direction, across segments and memtable. Each step asks anew where the next
- * offset lies, so flushes, merges and deletions may happen between any two steps: an offset is in the memtable until
- * the coordinator has its run, and an object that was replaced meanwhile is looked up again.
+ * This folder reads a stream while flushes, compaction, trims and truncations move or remove its records. A *cursor*
+ * walks the stream in either direction and yields *batches*, which are consecutive records that share one buffer.
+ *
+ * Records are encoded in *frames*, each with consecutive records of one stream. Before its flush, a frame is in the
+ * ring, where an index called the *memtable* finds it. Afterwards it is in a chunk of a run. A segment's *footer* lists
+ * its chunks, and a *lookup* asks the coordinator which runs hold an offset.
+ *
+ * Each pass of the cursor does this:
+ *
+ * 1. It checks for an abort, a closed store and truncations.
+ * 2. If the memtable has the next offset, it takes a batch from there. Otherwise a locator (`locator.ts`) makes a
+ *    lookup, `plan.ts` chooses the chunks of each run, and `fetch.ts` reads and verifies them. Reading a part of a run
+ *    is a *scan*.
+ * 3. It moves past each batch, applies the filter (`read-filter.ts`) before any record is built, and yields the rest to
+ *    the iterator that the caller holds (`reading.ts`). An empty batch only moves the cursor.
+ * 4. At the end of the stream, a follower sleeps until it is woken (`followers.ts`). Where other processes write, one
+ *    *watcher* (`watcher.ts`) polls the coordinator for all followers.
+ *
+ * These invariants hold:
+ *
+ * - A read sees only durable records.
+ * - An offset stays in the memtable until the coordinator has its run, so a flush between two passes hides nothing.
+ * - A lookup's answer can go out of date. The cursor checks for trims and truncations before each batch of a run, and
+ *   makes another lookup if compaction has deleted an object (`lost-objects.ts`). Scans know nothing of either.
+ * - A truncation reaches the coordinator only with its flush. Until then the runs still list the removed offsets, which
+ *   are called *void* and are never delivered.
+ * - A truncation of records that the read has delivered fails the read, because other records may take their offsets.
+ *
+ * Runs may have *gaps*, which are offsets without records, as after key compaction. A run covers [`firstOffset`,
+ * `nextOffset`), but a flushed truncation lowers its `endOffset`, where reading must stop. An *outage* is a failure to
+ * reach the database or the object store, which only followers wait out (`outages.ts`).
+ *
+ * A *point read* (`get`, in `segment-access.ts`) fetches one record and needs no cursor. `stream-info.ts` counts what a
+ * stream holds. docs/internals/decisions/reads.md has the measurements behind the sizes, and rejected designs.
  */
 import { onAbort } from '../base/abort-listeners.ts';
 import { assert } from '../base/assert.ts';
@@ -31,30 +62,37 @@ import type { StoredRange } from './stream-info.ts';
 import { ReadFilter } from './read-filter.ts';
 import type { Watcher } from './watcher.ts';
 
-/** Bytes taken from the memtable or from segments at once. */
+/** How many bytes a read takes from the memtable or from a segment at once. */
 const READ_BYTES: number = MIB;
-/** The same for few records. With a MiB, 64 clients that each read 100 had a p99 of 413 ms, and with this 70 ms. */
+/**
+ * A short read takes only this many bytes at once. When 64 clients each read 100 records, the 99th percentile of their
+ * latency was 413 ms with 1 MiB, and 70 ms with this size.
+ */
 const READ_BYTES_FEW: number = FRAME_BYTES_TARGET;
-/** No reader of more is one of few. */
+/** A read of up to this many records is short. */
 const FEW_RECORDS_MAX = 1_024;
-/** In reverse, each read takes about as many bytes as all before it, beginning with these. */
+/** A backward read first takes this many bytes, and then each time about as many as it has taken so far. */
 const READ_BYTES_REVERSE: number = 4 * KIB;
 
+/** Passed to `durableNextOffset` in place of a lookup, to learn where the stream ends by the memtable alone. */
 export const NOTHING_STORED: StoredRange = { firstOffset: 0, nextOffset: 0, epoch: 0 };
 
 /** The durable records that are in no segment yet. */
 export interface UnflushedRecords {
-  /** First offset held; `undefined` when none is. */
+  /** The stream's first offset in the memtable, or `undefined` if the memtable has nothing of the stream. */
   firstOffset(streamId: number): number | undefined;
-  /** Offsets from there on are void in what the coordinator said of the stream when it was at `storedEpoch`. */
+  /** The first void offset in a lookup that gave the epoch `storedEpoch`, or `Infinity` if none is void. */
   voidFrom(streamId: number, storedEpoch: number): number;
-  /** Counts the stream's truncations; `lowest` is the deepest of those after `since`. */
+  /**
+   * Returns how many truncations of the stream this process knows, and the lowest offset that any but the first `since`
+   * of them truncated it to (`Infinity` if there is no such truncation).
+   */
   truncations(streamId: number, since: number): { readonly count: number; readonly lowest: number };
-  /** Durable frames from the one that covers `offset` on; `undefined` when none does. */
+  /** Returns durable frames, beginning with the one that covers `offset`, or `undefined` if no frame covers it. */
   read(streamId: number, offset: number, maxBytes: number): Uint8Array | undefined;
-  /** Shows the durable frames that may hold offsets in [`from`, `to`). */
+  /** Calls `visitor` with each durable frame that may hold offsets in [`from`, `to`). */
   visit(streamId: number, from: number, to: number, visitor: FrameVisitor): void;
-  /** The last durable frames that begin below `end`; `undefined` when none does. */
+  /** Returns the last durable frames that begin below `end`, or `undefined` if no frame does. */
   readBefore(streamId: number, end: number, maxBytes: number): Uint8Array | undefined;
 }
 
@@ -68,33 +106,37 @@ export interface BatchSource {
   };
   readonly removals: Removals;
   readonly outages: Outages;
-  /** Where other processes write. */
+  /** Present only if other processes may write to the store. */
   readonly watcher: Watcher | undefined;
-  /** Wakes the reader when the stream has more, and when the store closes, until the returned function is called. */
+  /** Wakes `follower` when the stream changes and when the store closes, until the returned function is called. */
   follow(streamId: number, follower: Follower): () => void;
-  /** Of all reads of the store together: a loop of short ones must not starve others either. */
+  /**
+   * Pauses reads so that the event loop can turn. All reads of the store count against the same budget, so that a loop
+   * of many short reads does not block the event loop either.
+   */
   readonly loopShare: LoopShare;
   /** Throws when the store can no longer be read. */
   check(): void;
 }
 
+/** The stream that a cursor reads, with the hooks of whoever started the read. */
 export interface CursorTarget {
   readonly streamId: number;
   readonly name: string;
-  /** Told that the reader is given the records up to `nextOffset`. */
+  /** Called before a batch is delivered, with an offset that the stream is now known to have reached. */
   readonly reached?: (nextOffset: number) => void;
-  /** Told where a reading that does not follow has found nothing more. */
+  /** Called with the offset at which a forward read that does not follow has found the end of the stream. */
   readonly ended?: (nextOffset: number) => void;
   /** Whether it is known without a lookup that the stream has nothing from `offset` on. */
   readonly endsAt?: (offset: number) => boolean;
   /**
-   * Whether a filtered reading that has spent `passedBytes` on other records ends early. What is left of it begins at
-   * `offset`, or in reverse lies below it.
+   * Decides whether a filtered read stops early, after it has read `passedBytes` that did not match. The HTTP server
+   * bounds the work for a page this way. The unread records begin at `offset`, or in a backward read lie below it.
    */
   readonly givesUp?: ((offset: number, passedBytes: number) => boolean) | undefined;
-  /** Of a named consumer. */
+  /** Present if a consumer reads, which must be told where tombstones have expired. */
   readonly expired?: ExpiredTombstones;
-  /** Bytes taken at once, a multiple of 8. By default it depends on the limit. */
+  /** How many bytes a forward read takes at once, a multiple of 8. By default it depends on the limit. */
   readonly readBytes?: number;
 }
 
@@ -103,15 +145,15 @@ export interface CursorStart {
   readonly offset: number;
   /** The stream's epoch when the offset was chosen. */
   readonly epoch: number;
-  /** Whether it matters that this very offset may have been trimmed; otherwise the first one that is left will do. */
+  /** If true, a trim of this offset is reported. If false, the read silently starts at the oldest record left. */
   readonly exact: boolean;
   /** The log start when the offset was chosen. */
   readonly firstOffset: number;
-  /** Passes over the records in front of the first one with this timestamp or a later one. */
+  /** A forward read drops the records before the first one with this timestamp or a later one. */
   readonly timestamp?: number | undefined;
-  /** The reading ends before this offset, in its direction. */
+  /** The read ends just before it would reach this offset, in either direction. */
   readonly endOffset?: number;
-  /** The runs from `offset` on, if the reader has just looked them up. Only for a store without a WAL. */
+  /** The runs from `offset` on, if the caller has just looked them up. Only a store without a WAL passes them. */
   readonly found?: FoundRuns | undefined;
 }
 
@@ -126,7 +168,10 @@ export function readBatchesFrom(...given: ConstructorParameters<typeof Cursor>):
 
 type RunBatches = AsyncGenerator<RecordBatch, undefined>;
 
-/** The loop of one read. It applies the filter, counts the limit and retries failures. Its direction does the rest. */
+/**
+ * The loop of one read. It applies the filter, counts the limit and retries failures. Its direction, `Forward` or
+ * `Backward`, knows where the read stands and gets the next batches.
+ */
 class Cursor {
   readonly source: BatchSource;
   readonly target: CursorTarget;
@@ -139,7 +184,7 @@ class Cursor {
   readonly truncationWatch: TruncationWatch;
   /** Only a follower with a filter holds a batch back. */
   readonly held: HeldBatch | undefined;
-  /** How many of the stream's truncations in this process the cursor has checked. None removed a record it passed. */
+  /** How many truncations of the stream this process knew at the last check. None of them removed a passed record. */
   truncations: number;
   /** How many more records the limit allows. The cursor only sizes requests by it: `BatchIterator` ends the read. */
   left: number;
@@ -192,7 +237,7 @@ class Cursor {
         } finally {
           close(runs);
         }
-        // A backward read knows its end, so it only ends above. A forward read now finds out whether it has caught up.
+        // The rest of the loop is about the stream's moving end, which a backward read never meets.
         if (direction instanceof Backward) continue;
         retries.succeeded();
         if (held !== undefined) yield* held.step(undefined, this.left <= 0);
@@ -300,7 +345,10 @@ class Forward {
   readonly #cursor: Cursor;
   /** A read that starts at a time drops records until it finds one with this timestamp or a later one. */
   #startTimestamp: number | undefined;
-  /** After the first record, a trim that overtakes the read is reported. Before, only an `exact` start reports one. */
+  /**
+   * After the first record, a trim that overtakes the read is reported. Before it, the read silently starts at the
+   * oldest record left, unless its start is `exact`.
+   */
   #hasDelivered: boolean = false;
   /** Whether `onCaughtUp` was called since the last delivered record. */
   #hasToldCaughtUp: boolean = false;
@@ -392,8 +440,8 @@ class Forward {
       const { from } = this;
       if (run.endOffset <= from) return;
       const isPlain = isReadAsUnfiltered(run, filter);
-      // Such a run is scanned without an end, so that each batch ends where its chunk does, even if the chunk's last
-      // offsets have no records and lie behind `to`. `movePast` drops the records from `to` on.
+      // If the filter skips none of its chunks, the run is scanned without an end. Each batch then ends where its chunk
+      // does, even in a gap beyond `to`. `movePast` drops the records from `to` on.
       const to = isPlain ? Infinity : this.to;
       const batches =
         (options.follow === true && isPlain ? source.watcher?.scan(run, from, prefetch) : undefined) ??
@@ -416,7 +464,8 @@ class Forward {
 
   async #find(locator: Locator): Promise<FoundRuns> {
     const { source, target, start, options, truncationWatch } = this.#cursor;
-    // The memtable is asked before the lookup too. A flush that the answer does not include yet may empty it meanwhile.
+    // The memtable is also asked before the lookup. A flush may empty it after the coordinator has answered, and then
+    // neither the answer nor the memtable would show those records.
     const inMemory = source.tail.durableNextOffset(target.streamId, NOTHING_STORED);
     const found = await locator.find(this.from);
     this.seenEnd = Math.max(inMemory, source.tail.durableNextOffset(target.streamId, found));
@@ -573,7 +622,7 @@ class Backward {
 /**
  * The latest matches of a follower with a filter. The last batch before the end of the stream must have `caughtUp` set,
  * but the cursor only knows that a batch is the last once it has read the rest. So each batch waits here until then, or
- * until the next match. While it waits, the caller has had every match below it, though the cursor stands further on.
+ * until the next match. Meanwhile `Forward.from` is ahead of the caller, who has only the matches below this batch.
  */
 class HeldBatch {
   batch: RecordBatch | undefined;
@@ -626,7 +675,7 @@ function truncated(target: CursorTarget, offset: number): MillraceError {
   );
 }
 
-/** `reference` names the consumer that was to resume at `offset`. */
+/** The error for an `offset` below the log start. `reference` names the consumer that was to resume there. */
 export function trimmed(target: CursorTarget, offset: number, firstOffset: number, reference?: string): MillraceError {
   const subject = reference === undefined ? target.name : `consumer ${JSON.stringify(reference)} of ${target.name}`;
   return new MillraceError(

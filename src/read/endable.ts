@@ -1,6 +1,9 @@
-/** A generator takes `return` and `throw` only between its steps, and a follower's step may wait for ever. */
+/**
+ * An async generator handles `return` and `throw` only once its pending `next` has settled, and the `next` of a
+ * follower may wait for ever. This file lets both calls end such a wait.
+ */
 
-/** Makes both first call `end`, which must end the step that is under way. */
+/** Makes `return` and `throw` of the generator call `end` first, which must make the pending `next` settle. */
 export function endable<Kind extends AsyncIterator<unknown>>(generator: Kind, end: () => unknown): Kind {
   for (const name of ['return', 'throw'] as const) {
     const finish = generator[name]?.bind(generator);

@@ -1,4 +1,9 @@
-/** Tells a named consumer of a stream that it passes the place of an expired tombstone. */
+/**
+ * Key compaction removes a tombstone once it has expired, so a consumer that reads past its offset later never learns
+ * that the key was deleted. This class reports those offsets to the consumer as skipped. The coordinator stores them as
+ * *expiry markers*. A consumer that began after an expiry never saw the deleted value and need not be told, which its
+ * *start marker* records.
+ */
 import { markStart, readExpiries } from '../coordinator/expiry-markers.ts';
 import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
 import { RecordBatch } from '../record/record-batch.ts';
@@ -11,7 +16,9 @@ export class ExpiredTombstones {
   readonly #reference: string;
   readonly #skipped: Skipped;
   #epoch = -1;
+  /** The consumer began after the tombstones up to this offset had expired. */
   #startedAfter = -1;
+  /** The offsets of the expired tombstones that are to be reported, in ascending order. */
   #offsets: readonly number[] = [];
 
   constructor(coordinator: Coordinator, streamId: number, reference: string, skipped: Skipped) {
@@ -21,9 +28,12 @@ export class ExpiredTombstones {
     this.#skipped = skipped;
   }
 
-  /** After each lookup. Runs without gaps cost nothing. A consumer that `isNew` has no offset and has had no record. */
+  /**
+   * Loads the markers after a lookup, but only if the runs have gaps or a new consumer has more runs ahead. `isNew`
+   * says that the consumer has no stored offset and has received no record. Its start marker is then written.
+   */
   async look({ runs, nextOffset, epoch }: FoundRuns, isNew: boolean): Promise<void> {
-    // A truncation gives the offsets to other records.
+    // After a truncation the remembered offsets may belong to other records, so they are forgotten.
     if (epoch !== this.#epoch) {
       this.#epoch = epoch;
       this.#startedAfter = -1;
@@ -39,12 +49,16 @@ export class ExpiredTombstones {
     this.#offsets = offsets.filter((offset) => offset > this.#startedAfter);
   }
 
-  /** Whether the reader, which is at `from`, would pass one with this batch. */
+  /** Whether a cursor at `from` would pass the offset of an expired tombstone by moving behind this batch. */
   isIn(batch: RecordBatch, from: number): boolean {
     return this.#offsets.some((offset) => offset >= from && offset < batch.nextOffset);
   }
 
-  /** The batch in pieces, with the gaps reported between them. One that `isFiltered` does not show their width. */
+  /**
+   * Yields the batch in pieces, split at each expired tombstone, and reports the gap around the tombstone between the
+   * pieces. If the read `isFiltered`, it may have skipped records, so the gap's width is unknown and only the
+   * tombstone's own offset is reported.
+   */
   *around(batch: RecordBatch, start: number, endOffset: number, isFiltered: boolean): Generator<RecordBatch> {
     let rest = batch;
     let at = start;
@@ -52,10 +66,12 @@ export class ExpiredTombstones {
       if (offset < at || offset >= Math.min(batch.nextOffset, endOffset)) continue;
       const count = rest.countBefore(offset);
       const next = rest.rest(count).firstOffset;
+      // The marker is written before compaction commits, so the tombstone may still be there.
       if (next === offset) continue;
       const from = isFiltered ? offset : count > 0 ? rest.offset(count - 1) + 1 : at;
       if (from > at) yield rest.before(from);
-      // A reader that holds records back gives them out at an empty step.
+      // An empty batch that does not move the cursor makes a filtered follower deliver the records that it holds back,
+      // so that the consumer has them before it hears of the gap.
       yield RecordBatch.empty(from);
       at = isFiltered ? offset + 1 : next;
       this.#skipped(from, Math.min(at, endOffset));

@@ -1,4 +1,11 @@
-/** Reads the bytes that `plan.ts` asks for, ahead of the reader, and verifies them. It caches only footers. */
+/**
+ * Reads the chunks that `plan.ts` chooses, verifies them and decodes them into batches. Of what it reads, it caches
+ * only footers. A *span* is a sequence of consecutive chunks, and a *step* is a span that a scan either reads with one
+ * request or skips. A *short* run has a single small chunk.
+ *
+ * A stream of a diskless store has a run for every commit until they are merged, and in a bucket each run costs a round
+ * trip. So a read there fetches its next runs side by side (`Prefetch`).
+ */
 import { youngBuffers } from '../base/garbage-limit.ts';
 import { lru } from '../base/lru.ts';
 import { SpareMemory } from '../base/spare-memory.ts';
@@ -37,19 +44,19 @@ import {
 import type { Soon } from './steps.ts';
 import type { ReadFilter } from './read-filter.ts';
 
-/** How far one reader of a bucket looks ahead. */
+/** A reader of a bucket fetches at most this many runs, and this many bytes, ahead of where it is. */
 export const WINDOW_RUNS = 32;
 export const WINDOW_BYTES: number = 4 * MIB;
-/** Under way for all readers of a store. Beyond it, each reads only the run that it has reached. */
+/** The most runs that all readers of a store fetch ahead at once. Beyond that, each reads only the run it is in. */
 export const FETCHES_MAX = 128;
-/** Once a backward scan has taken this much, its next read is under way while the last one is consumed. */
+/** Once a backward scan has taken this many bytes, it sends each request while the previous one is consumed. */
 const READ_AHEAD_FROM: number = 256 * KIB;
-/** What passing a run counts as in `ReadFilter.passedBytes`. */
+/** Skipping a run without reading it adds this much to `ReadFilter.passedBytes`, because that takes time too. */
 const RUN_COST: number = KIB;
 const FOOTERS_MAX = 64;
 const KEY_HASHES_MAX = 4_096;
 
-/** All reads of short runs in the thread share it. */
+/** The buffer that every blocking read of a short run in this thread reads into. */
 let shortRunMemory: ArrayBuffer | undefined;
 
 type Scan = ScanPart & { readonly memory: BatchMemory | undefined };
@@ -57,15 +64,18 @@ type Step = readonly [span: ChunkSpan, isRead: boolean];
 type StartedStep = readonly [span: ChunkSpan, chunks: Promise<Iterable<StoredChunk>> | undefined];
 
 interface ScanOptions {
-  /** The offset before which it ends, at the run's `endOffset` at the latest. */
+  /** The scan reads only offsets below this one, and none from the run's `endOffset` on. */
   readonly to?: number;
   /** The last chunk comes first. Each batch is still in forward order. */
   readonly reverse?: boolean;
-  /** An empty batch marks how far the scan has passed over chunks. The records of other chunks are not filtered. */
+  /**
+   * The scan skips the chunks that lie outside the filter's times, and yields an empty batch to say how far it has
+   * skipped. It yields other chunks whole: the caller must filter their records.
+   */
   readonly filter?: ReadFilter | undefined;
-  /** With it, each batch is valid until the next one is asked for. */
+  /** If given, batches are decoded into these buffers, so each is valid only until the next one is asked for. */
   readonly memory?: BatchMemory | undefined;
-  /** Bytes of one read. Default a MiB. In reverse, reads grow from this size, by default from one chunk. */
+  /** The size of a request, by default 1 MiB. Backwards, requests grow from this size, by default from one chunk. */
   readonly readBytes?: number;
   readonly prefetch?: Prefetch | undefined;
 }
@@ -77,7 +87,10 @@ export class Fetcher {
   readonly #readMemory = new SpareMemory();
   readonly #readers = lru<string, SegmentReader | Promise<SegmentReader>>(FOOTERS_MAX);
   readonly #keyHashes = lru<string, bigint>(KEY_HASHES_MAX);
-  /** Whole runs on their way. Their readers share the bytes, so none may change them or hand them out. */
+  /**
+   * The fetches of whole runs that are in progress. Several readers may share the bytes of one, so no reader may change
+   * them or hand them to its caller.
+   */
   readonly #underWay = new Map<string, Promise<Uint8Array>>();
 
   constructor(objects: ObjectStore, storeId: Uint8Array, place: Place) {
@@ -93,23 +106,26 @@ export class Fetcher {
     return fetched === undefined && isStreamed(part) ? this.#stream(part) : this.#inSteps(part, fetched);
   }
 
-  /** For a reader that goes through `runs` in their order; `undefined` where there is nothing to gain. */
+  /** Prepares to fetch `runs` ahead of a reader. Returns `undefined` in a directory and for a single run. */
   prefetch(runs: readonly FoundRun[], wanted: WantedRecords): Prefetch | undefined {
     if (this.place === 'directory' || runs.length <= 1) return undefined;
     return new Prefetch(runsAhead(runs, wanted), (run) => this.#fetchShared(run));
   }
 
-  /** The chunks of `span`, out of one read or out of `fetched`. */
+  /** Returns the chunks of `span`. It reads their bytes with one request, unless `fetched` brings them. */
   async chunks(run: FoundRun, span: ChunkSpan, fetched?: Promise<Uint8Array>): Promise<Iterable<StoredChunk>> {
     return this.chunksIn(run, span, await (fetched ?? this.#read(run, span)));
   }
 
-  /** The chunks in the `bytes` of `span`. Each is verified when it is reached. */
+  /** Returns the chunks in `bytes`, which are those of `span`. Each is verified when the iteration reaches it. */
   chunksIn(run: FoundRun, span: ChunkSpan, bytes: Uint8Array): Iterable<StoredChunk> {
     return chunksIn(bytes, this.#rangeOf(run, span, REQUEST_BYTES_MAX));
   }
 
-  /** Lends `use` a range of the run's object, which may hold other runs too. */
+  /**
+   * Reads a range of the run's object, which may include other runs, and passes it to `use`. The bytes are valid only
+   * until `use` has finished, because their buffer is reused.
+   */
   async withBytes(
     run: FoundRun,
     position: number,
@@ -126,18 +142,21 @@ export class Fetcher {
     if (into !== undefined) this.#readMemory.recycle(into);
   }
 
-  /** At once if the footer is cached. */
+  /** Returns the index of the run's chunks, without a promise if the segment's footer is cached. */
   index(run: FoundRun): Soon<ChunkIndex> {
     const opened = this.#reader(run.objectKey);
     return opened instanceof SegmentReader ? indexIn(opened, run) : opened.then((reader) => indexIn(reader, run));
   }
 
-  /** Without `keep`, a footer that is not in the cache does not enter it. */
+  /** Returns the object's footer. If `keep` is false, a footer that had to be read is not added to the cache. */
   async footer(objectKey: string, keep = true): Promise<SegmentFooter> {
     return (await (keep || this.#readers.has(objectKey) ? this.#reader(objectKey) : this.#open(objectKey))).footer;
   }
 
-  /** Reads of one size, one ahead of the reader, into memory that is used again. They need not end with chunks. */
+  /**
+   * Scans forwards with requests of a fixed size, which may end in the middle of a chunk. The next request is in
+   * progress while the previous one is consumed, and their buffers are reused.
+   */
   async *#stream(part: Scan): AsyncGenerator<RecordBatch> {
     const { run, memory } = part;
     try {
@@ -154,14 +173,15 @@ export class Fetcher {
     }
   }
 
-  /** Reads of whole chunks. `fetched`: the bytes of the whole run. */
+  /** Scans in either direction with requests for whole chunks. `fetched` brings the whole run, if it was prefetched. */
   async *#inSteps(part: Scan, fetched?: Promise<Uint8Array>): AsyncGenerator<RecordBatch> {
     const { run, reverse, filter } = part;
     const whole = wholeSpan(run);
     try {
       if (isUnwanted(run, filter) || part.from >= part.to) return yield* passed(part, whole, RUN_COST);
       if (isShort(run)) {
-        // Its one batch is made before anything else can use the shared memory.
+        // `#readNow` reads into a buffer that the whole thread shares. Nothing is awaited before the run's only batch
+        // has been copied out of it, so no other read can overwrite it.
         const bytes = fetched === undefined ? (this.#readNow(run) ?? (await this.#read(run, whole))) : await fetched;
         for (const chunk of this.chunksIn(run, whole, bytes)) {
           if (holdsRecords(chunk, part)) yield batchOf(chunk, part, ownChunkBody);
@@ -188,25 +208,25 @@ export class Fetcher {
     }
   }
 
-  /** `undefined` if the run is to be read whole. */
+  /** Returns the index of the run's chunks, or `undefined` if the run is to be read whole. */
   async #indexFor(part: ScanPart): Promise<ChunkIndex | undefined> {
     try {
       return needsIndex(part, this.place) ? await this.index(part.run) : undefined;
     } catch (error) {
-      // A corrupt footer must not cost the records of a run that can be read whole.
+      // If the footer is corrupt, a run that is small enough is read whole, so that its records stay readable.
       const isCorruption = isMillraceError(error) && !error.retryable && error.code !== 'ERR_MILLRACE_OBJECT_NOT_FOUND';
       if (isCorruption && isSmall(part.run, 'bucket')) return undefined;
       throw error;
     }
   }
 
-  /** Starts the read of each step when it is reached, and in a long backward scan one step earlier. */
+  /** Sends the request of each step when the scan reaches the step, or in a long backward scan one step earlier. */
   *#started(part: ScanPart, steps: Iterable<Step>, fetched: Promise<Uint8Array> | undefined): Generator<StartedStep> {
     const started: StartedStep[] = [];
     let takenBytes = part.readBytes;
     for (const [span, isRead] of steps) {
       const reading = isRead ? this.chunks(part.run, span, fetched) : undefined;
-      // A consumer that stops early never looks at the last read: its failure must not end the process.
+      // A reader that stops early never awaits the last request, whose failure must not be an unhandled rejection.
       reading?.catch(() => undefined);
       started.push([span, reading]);
       takenBytes += span.length;
@@ -215,7 +235,7 @@ export class Fetcher {
     yield* started;
   }
 
-  /** `undefined` when too many are under way. */
+  /** Fetches a whole run, or joins a fetch of it in progress. Returns `undefined` if too many are in progress. */
   #fetchShared(run: FoundRun): Promise<Uint8Array> | undefined {
     const name = `${run.objectKey}:${run.byteOffset}`;
     const joined = this.#underWay.get(name);
@@ -231,7 +251,7 @@ export class Fetcher {
     return readRange(this.#sourceOf(run.objectKey, position + length), run.objectKey, position, length, into);
   }
 
-  /** The whole run, if that takes no waiting. */
+  /** Reads the whole run with a blocking call, or returns `undefined` if the object store declines to. */
   #readNow({ objectKey, byteOffset, byteLength }: FoundRun): Uint8Array | undefined {
     const into = new Uint8Array((shortRunMemory ??= new ArrayBuffer(SHORT_READ_BYTES)), 0, byteLength);
     return this.#objects.readNow?.(objectKey, byteOffset, into) === true ? into : undefined;
@@ -245,11 +265,15 @@ export class Fetcher {
     return { objectKey, keyHash, streamId, base, position, length, firstOffset, nextOffset, readBytes };
   }
 
+  /** A scan passes the end of its run as `size`. The object is at least that long, which saves a `HEAD` request. */
   #sourceOf(objectKey: string, size: number): SegmentSource {
     return { size, read: (position, length, into) => this.#objects.read(objectKey, position, length, undefined, into) };
   }
 
-  /** Chunks of another object look corrupt. Its header tells whether the whole object is another store's. */
+  /**
+   * Returns the error to throw. If another store's object lies under this key, its chunks look corrupt. So after
+   * corruption this reads the object's header, and reports a foreign file if the header names another store.
+   */
   async #explained(error: unknown, { objectKey }: FoundRun): Promise<unknown> {
     if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return error;
     try {
@@ -285,13 +309,13 @@ export class Fetcher {
   }
 }
 
-/** One reader's window over the runs of one lookup, which it fetches side by side. */
+/** Fetches the runs of one lookup side by side for one reader, within a window that moves on with the reader. */
 export class Prefetch {
   readonly #runs: readonly FoundRun[];
   readonly #fetch: (run: FoundRun) => Promise<Uint8Array> | undefined;
-  /** By index in `#runs`. */
+  /** The fetches that the reader has not taken yet, by the index of their run in `#runs`. */
   readonly #held = new Map<number, Promise<Uint8Array>>();
-  /** Runs below this index have had their turn to be fetched. */
+  /** No run below this index is fetched any more: it was fetched already, or was left to the reader. */
   #next = 0;
 
   constructor(runs: readonly FoundRun[], fetch: (run: FoundRun) => Promise<Uint8Array> | undefined) {
@@ -299,7 +323,7 @@ export class Prefetch {
     this.#fetch = fetch;
   }
 
-  /** Moves the window to `run` and returns all its bytes; `undefined` when the reader has to read them itself. */
+  /** Moves the window to the given run and returns its bytes, or `undefined` if the reader must read the run itself. */
   take({ objectKey, byteOffset }: FoundRun, readBytes: number): Promise<Uint8Array> | undefined {
     const first = this.#runs.findIndex((run) => run.byteOffset === byteOffset && run.objectKey === objectKey);
     if (first === -1) return undefined;
@@ -307,14 +331,15 @@ export class Prefetch {
       const run = this.#runs[index] as FoundRun;
       bytes += run.byteLength;
       if (bytes > WINDOW_BYTES) break;
-      // Of the first run, the reader may want no more than the two reads that it would have under way.
+      // A large run is left to the reader. The first run has a lower bound, because the reader may want few records: it
+      // must fit into the two requests that the reader's own scan would have in progress.
       if (index < this.#next || run.byteLength > Math.min(REQUEST_BYTES_MAX, index === 0 ? 2 * readBytes : Infinity))
         continue;
       const fetch = this.#fetch(run);
       if (fetch === undefined) break;
       this.#held.set(index, fetch);
       this.#next = index + 1;
-      // An outage may be over by the time that the reader gets there.
+      // A failed fetch is forgotten, so the reader tries again when it reaches the run. An outage may be over by then.
       fetch.catch(() => this.#held.delete(index));
     }
     const fetched = this.#held.get(first);
@@ -344,7 +369,10 @@ function indexIn(reader: SegmentReader, run: FoundRun): ChunkIndex {
   throw new MillraceError('ERR_MILLRACE_SEGMENT_CORRUPT', message, { details: { objectKey, position, streamId } });
 }
 
-/** Tells a filtered reader that the scan has passed over these offsets, at the cost of `bytes`. */
+/**
+ * Returns the empty batch that moves a filtered read's cursor past a skipped span, and adds `bytes` to what the filter
+ * has spent on records that did not match. A scan without a filter gets no batch.
+ */
 function passed(part: ScanPart, span: Pick<ChunkSpan, 'firstOffset' | 'nextOffset'>, bytes: number): RecordBatch[] {
   if (part.filter === undefined) return [];
   part.filter.passedBytes += bytes;

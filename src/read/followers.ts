@@ -1,6 +1,11 @@
 /**
- * Readers at the end of their streams. Each is woken when its own stream has more: with one signal for the store, a
- * thousand that wait at idle streams took 4 ms of a processor for each record that another stream got.
+ * Lets followers sleep at the end of their streams, and wakes only those whose stream has changed, so that idle
+ * followers do not slow appends.
+ *
+ * One signal for the whole store, or a check of each follower at each commit, costs work for every follower: with the
+ * signal, 1,000 followers of idle streams took 4 ms of CPU time for each record of another stream. Flagging streams as
+ * they are appended to would cost a check for each record, and messages from producers. Waiting with `Promise.race`
+ * would leak a handler on each promise that never settles.
  */
 import { clearInterval, setInterval } from '../base/event-loop.ts';
 import type { Memtable } from '../memtable/memtable.ts';
@@ -8,29 +13,32 @@ import type { Memtable } from '../memtable/memtable.ts';
 /** The longest that a timer can wait. */
 const KEEP_ALIVE_INTERVAL: number = 2 ** 31 - 1;
 
-/** In the place of a stream id, without a WAL: woken after each commit here, and at each look for those of others. */
+/**
+ * Followed instead of a stream id in a store without a WAL. Such a follower is woken after each commit of this process,
+ * and each time that the watcher polls for the commits of other processes.
+ */
 export const ANY_COMMIT = 0;
 
-/** One reader, whatever it waits for. */
+/** The means by which one reader sleeps and is woken, whether it waits for records or for the end of an outage. */
 export class Follower {
   #woken = false;
   #resolve: (() => void) | undefined;
 
-  /** There is something to look at. */
+  /** Ends the current sleep, or prevents the next one, because the reader has something to check. */
   wake(): void {
     this.#woken = true;
     this.#resolve?.();
     this.#resolve = undefined;
   }
 
-  /** Comes before looking, so that what comes in between is not slept through. */
+  /** The reader calls this before it checks for records. A `wake` from then on prevents its next sleep. */
   look(): void {
     this.#woken = false;
   }
 
   /**
-   * Resolves when it was woken since it looked. A reader that waits is work in progress: the process must not end
-   * although nothing else happens in it.
+   * Resolves once `wake` has been called since the last `look`. A timer keeps the process alive meanwhile, because a
+   * waiting reader is unfinished work even if nothing else happens.
    */
   async sleep(): Promise<void> {
     if (this.#woken) return;
@@ -40,11 +48,11 @@ export class Follower {
   }
 }
 
-/** All of a store. */
+/** The followers of one store, by the id of their stream. */
 export class Followers {
   readonly #streams = new Map<number, Set<Follower>>();
 
-  /** Streams that have any. */
+  /** The number of streams that have followers. */
   get size(): number {
     return this.#streams.size;
   }
@@ -63,17 +71,20 @@ export class Followers {
     if (present?.size === 0) this.#streams.delete(streamId);
   }
 
-  /** The stream has changed. */
+  /** Wakes the followers of a stream that has changed. */
   wake(streamId: number): void {
     for (const follower of this.#streams.get(streamId) ?? []) follower.wake();
   }
 
-  /** The store can no longer be read. */
+  /** Wakes every follower, as when the store can no longer be read. */
   wakeAll(): void {
     for (const streamId of this.#streams.keys()) this.wake(streamId);
   }
 
-  /** A lane is durable up to `durableEnd`, a log position. */
+  /**
+   * Wakes the followers of the streams that have new durable records, now that a lane's WAL is durable up to the byte
+   * position `durableEnd`.
+   */
   wakeDurable(memtable: Memtable, durableEnd: number): void {
     for (const streamId of memtable.takeDurable(durableEnd)) this.wake(streamId);
   }

@@ -1,12 +1,15 @@
 import { Follower } from './followers.ts';
 
-/** Ends a reading from outside, also while it waits. */
+/** Lets the owner of a read stop its cursor, even while the cursor sleeps. The cursor checks `isSet` as it goes. */
 export class Halt {
   readonly follower: Follower = new Follower();
   isSet = false;
-  /** As the option `reuse`, for a reader that passes on the options of its caller. */
+  /**
+   * Has the same effect as the option `reuse`. Internal readers set it, so that they can pass on their caller's options
+   * unchanged.
+   */
   reusesMemory = false;
-  /** Fails the calls that wait for a batch. */
+  /** The iterator sets this to a function that rejects the call which is waiting for a batch. */
   onInterrupt: (error: unknown) => void = () => undefined;
 
   set(): void {
@@ -14,7 +17,10 @@ export class Halt {
     this.follower.wake();
   }
 
-  /** As `set`, and the caller hears of `error` now: a request to a silent server may take a minute to fail. */
+  /**
+   * Stops the read and rejects the waiting call with `error` at once. The cursor itself may be waiting for a server
+   * that does not answer, and such a request may take a minute to fail.
+   */
   interrupt(error: unknown): void {
     this.set();
     this.onInterrupt(error);

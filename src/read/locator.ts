@@ -4,37 +4,41 @@ import { MIB } from '../limits/limits.ts';
 import type { Follower } from './followers.ts';
 import type { Removals } from './removals.ts';
 
-/** Coordinates asked for at once. */
+/** The most runs, and bytes of runs, that one lookup asks for. */
 export const FIND_LIMITS: FindLimits = { maxRuns: 64, maxBytes: 64 * MIB };
 
-/** A backward read may want one record, so its first lookup asks for one run. Returns what the next one asks for. */
+/**
+ * Returns how many runs a backward read asks for after a lookup of `runs`. Its first lookup asks for only one, because
+ * the read may want a single record.
+ */
 export function moreRuns(runs: number): number {
   return Math.min(FIND_LIMITS.maxRuns, 8 * runs);
 }
 
 export interface Locator {
   /**
-   * The runs from `offset` on, or with `reverse`, which no follower has, those with records below it, newest first.
-   * They are read for as long as the reader takes: their records may be removed by then.
+   * Looks up the runs from `offset` on. With `reverse`, which followers never pass, it looks up the runs below
+   * `offset`, newest first. The reader may be slow, so their records may be removed before it gets to them.
    */
   find(offset: number, reverse?: boolean): Promise<FoundRuns>;
-  /** Whether the record at `offset` was removed, or truncated, since `find`. */
+  /** Whether, since `find`, a trim has removed the record at `offset` or the stream has been truncated. */
   isOvertaken(offset: number): Promise<boolean>;
-  /** Whether to look again at once, after a step that went from `before` to `offset`. */
+  /** Whether the cursor should make another pass without sleeping, after a pass from `before` to `offset`. */
   hasMore(before: number, offset: number): boolean;
-  /** Resolves when there may be more. */
+  /** Resolves when the stream may have more records. */
   sleep(): Promise<void>;
 }
 
 type LocatorSource = { readonly coordinator: RunCoordinator; readonly removals: Removals };
 
-/** Asks the coordinator itself. */
+/** Asks the coordinator directly. Every read uses it, except a follower in a store that has a watcher. */
 export class DirectLocator implements Locator {
   readonly #source: LocatorSource;
   readonly #streamId: number;
   readonly #follower: Follower;
-  /** Counts of removals: when the last step ended, and at the last lookup. */
+  /** `Removals.count` at the last `find` or `hasMore`. If it has changed by the next `hasMore`, the cursor goes on. */
   #steppedAt: number;
+  /** `Removals.count` when the coordinator was last asked. */
   #lookedAt = 0;
   #epoch = 0;
   /** The log start at the last lookup. */
@@ -42,7 +46,7 @@ export class DirectLocator implements Locator {
   #known: FoundRuns | undefined;
   #runsBefore = 1;
 
-  /** `known` answers the first `find`. */
+  /** If the caller has just made the first lookup itself, it passes the answer as `known`. */
   constructor(source: LocatorSource, streamId: number, follower: Follower, known?: FoundRuns) {
     this.#known = known;
     this.#source = source;
@@ -63,7 +67,7 @@ export class DirectLocator implements Locator {
     return found;
   }
 
-  /** Looks it up only when something was removed since the last lookup. */
+  /** Asks the coordinator only if records may have been removed since it was last asked. */
   async isOvertaken(offset: number): Promise<boolean> {
     if (this.#lookedAt !== this.#source.removals.count) {
       this.#lookedAt = this.#source.removals.count;

@@ -1,11 +1,12 @@
 /**
- * Compaction replaces objects, and what it replaced is gone after a grace. Whoever read a coordinate before and its
- * object after that looks the coordinate up again; an object that stays gone is lost.
+ * Compaction replaces objects, and the old ones are deleted after a grace period. A reader that made its lookup before
+ * the replacement may therefore find its object missing. It then repeats the lookup, which names the new object. Only
+ * an object that is still missing after several lookups is reported as lost.
  */
 import type { StatusCoordinator } from '../coordinator/coordinator.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 
-/** Lookups of the same offset that may find its object gone before that is an error. */
+/** How often in a row a reader repeats its lookup for a missing object before it fails. */
 const ATTEMPTS_MAX = 5;
 
 export class LostObjects {
@@ -16,12 +17,15 @@ export class LostObjects {
     this.#coordinator = coordinator;
   }
 
-  /** Something could be read. */
+  /** Notes a successful read, after which the attempts are counted from zero again. */
   found(): void {
     this.#inRow = 0;
   }
 
-  /** Resolves when it is worth looking again; throws `error` when it is another one, or the object stays gone. */
+  /**
+   * Resolves when the caller should repeat its lookup. Rethrows `error` if it is not about a missing object, or if the
+   * attempts are used up.
+   */
   async lookAgain(error: unknown): Promise<void> {
     if (!isMillraceError(error, 'ERR_MILLRACE_OBJECT_NOT_FOUND') || this.#inRow === ATTEMPTS_MAX) throw error;
     this.#inRow += 1;
@@ -29,7 +33,7 @@ export class LostObjects {
   }
 }
 
-/** What `look` finds, which asks the coordinator for coordinates and reads their objects: again where one is gone. */
+/** Runs `look`, which makes lookups and reads their objects, and runs it again if one of the objects is missing. */
 export async function withoutLosing<Found>(coordinator: StatusCoordinator, look: () => Promise<Found>): Promise<Found> {
   const lostObjects = new LostObjects(coordinator);
   for (;;) {

@@ -8,7 +8,10 @@ import type { Halt } from './halt.ts';
 const PAUSE_FIRST = 100;
 const PAUSE_MAX = 1_000;
 
-/** All followers of a store pause together: their next attempt is shared too, and each pause is announced once. */
+/**
+ * Makes all followers of a store share one pause during an outage. They then retry together, so that they can share a
+ * lookup, and the store emits one `error` event for each pause instead of one for each follower.
+ */
 export class Outages {
   readonly #timers: Timers;
   readonly #announcer: Announcer;
@@ -19,7 +22,10 @@ export class Outages {
     this.#announcer = announcer;
   }
 
-  /** Resolves when it is time for another attempt. `failures`: of the caller, in a row, before this one. */
+  /**
+   * Resolves when it is time for another attempt. `failures` counts how often in a row the caller had failed before
+   * this error, and lengthens the pause if the caller is the one that starts it.
+   */
   pause(error: unknown, failures: number): Promise<void> {
     this.#pause ??= new Promise((resolve) => {
       this.#announcer.tell('error', () => ({ where: 'follow' as const, error }));
@@ -32,13 +38,13 @@ export class Outages {
   }
 }
 
-/** What one reader does about outages. */
+/** Decides for one read whether it waits out a failure, and counts its failures in a row. */
 export class OutageRetries {
   readonly #outages: Outages | undefined;
   readonly #halt: Halt;
   #failures = 0;
 
-  /** Only a follower waits. */
+  /** Only a follower waits for an outage to end. Any other read fails with the error. */
   constructor(outages: Outages, follow: boolean | undefined, halt: Halt) {
     this.#outages = follow === true ? outages : undefined;
     this.#halt = halt;
@@ -48,7 +54,10 @@ export class OutageRetries {
     this.#failures = 0;
   }
 
-  /** Resolves when it is worth trying again; otherwise throws `error`. */
+  /**
+   * Resolves when the read should try again. Rethrows `error` if the read does not follow or was stopped, or if the
+   * error is no outage.
+   */
   async waitOut(error: unknown): Promise<void> {
     if (this.#outages === undefined || !isOutage(error) || this.#halt.isSet) throw error;
     const { follower } = this.#halt;

@@ -1,6 +1,9 @@
 /**
- * Decides which bytes a read takes of a run, in which order, and in how many requests. It reads nothing itself: that is
- * the job of `fetch.ts`.
+ * Decides which bytes of a run a read needs, in which order, and in how many requests. `fetch.ts` then reads them.
+ * Scans in both directions, point reads and feeds all find their chunks here.
+ *
+ * A small run is read whole. In a larger one, the footer says which chunks are needed. A filter by time (`since` and
+ * `until`) skips whole runs by the time bounds that the coordinator has of them, and chunks by the footer.
  */
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { KIB, MIB } from '../limits/limits.ts';
@@ -10,20 +13,32 @@ import { delayOf, type FooterRun } from '../segment/format.ts';
 import type { SegmentReader } from '../segment/reader.ts';
 import type { ReadFilter } from './read-filter.ts';
 
-/** A run up to this size is read whole, because its footer would cost more. In a bucket, that takes two requests. */
+/**
+ * A run up to this size is read whole, because reading the footer first would cost more. In a bucket, the footer takes
+ * two requests. Feeds use the size for a directory everywhere, because they copy what they fetch to a local file.
+ */
 const WHOLE_RUN_BYTES: Readonly<Record<Place, number>> = { directory: 32 * KIB, bucket: 512 * KIB };
-/** In a directory, verifying more chunks than these to skip them costs more than the footer. */
+/**
+ * A run that is read whole has all its chunks verified, even the unwanted ones. In a directory that costs more than
+ * reading the footer once the run has more than this many chunks.
+ */
 const SKIPPED_CHUNKS_MAX = 8;
-/** What a directory reads without waiting. */
+/** Up to this many bytes can be read from a directory with a blocking call, which saves a promise. */
 export const SHORT_READ_BYTES: number = 64 * KIB;
-/** Of one request, unless a single chunk is larger. */
+/** The most bytes in one request, unless a single chunk is larger. */
 export const REQUEST_BYTES_MAX: number = MIB;
-/** Of the first request in a run that a time filter cuts. Its reader may want few records. */
+/**
+ * The size of the first request in a run that a filter by time wants only partly. It is small because the reader may
+ * want few records.
+ */
 const FILTERED_BYTES_FIRST: number = 64 * KIB;
-/** The most chunks that are judged without a pause. */
+/** The most chunks in one step of a scan. The cursor can let the event loop turn only between steps. */
 const SPAN_CHUNKS_MAX = 4_096;
 
-/** Objects count as in a bucket if they have a block cache or the store is shared. */
+/**
+ * Where the objects are, which decides what a request costs. They count as being in a bucket, where requests are slow,
+ * if reads pass through a cache of their blocks or if the store is shared.
+ */
 export type Place = 'directory' | 'bucket';
 
 /** The offsets [`from`, `to`) of a run. */
@@ -36,9 +51,9 @@ export interface RunPart {
 /** What a scan wants of a run. */
 export interface ScanPart extends RunPart {
   readonly reverse: boolean;
-  /** Absent also where the filter includes all of the run's times. */
+  /** `undefined` if the read has no filter, or if all of the run's timestamps are within the filter's bounds. */
   readonly filter: ReadFilter | undefined;
-  /** Bytes of each read, and in reverse of the first one. */
+  /** The size of each request, or in a backward scan of the first request. */
   readonly readBytes: number;
 }
 
@@ -61,30 +76,34 @@ export function isSmall({ chunks, byteLength }: FoundRun, place: Place): boolean
   return chunks === 1 || byteLength <= WHOLE_RUN_BYTES[place];
 }
 
-/** Such a run takes one read without waiting, and has one batch. */
+/** Whether the run is one chunk that is small enough for a blocking read. It then gives a single batch. */
 export function isShort({ chunks, byteLength }: FoundRun): boolean {
   return chunks === 1 && byteLength <= SHORT_READ_BYTES;
 }
 
-/** Whether the part is read forwards to its end, and is long enough to gain from reading ahead. */
+/** Whether the scan goes forwards, skips no chunks by time, and is long enough to gain from reading ahead. */
 export function isStreamed({ run, from, to, reverse, filter, readBytes }: ScanPart): boolean {
   if (reverse || filter !== undefined || from >= to || run.records === 0 || isShort(run)) return false;
   return run.byteLength > Math.min(readBytes, SHORT_READ_BYTES);
 }
 
-/** Whether the coordinator's word is enough to pass over the run. */
+/** Whether the lookup alone shows that the run can be skipped: it is empty, or outside the filter's times. */
 export function isUnwanted(run: FoundRun, filter: ReadFilter | undefined): boolean {
   return run.records === 0 || filter?.needs(run) === false;
 }
 
-/** Whether a reader of a bucket takes the run as one without a filter would. */
+/**
+ * Whether the run is needed and the filter would skip none of its chunks in a bucket. Such a run can be fetched ahead,
+ * or decoded once for several followers, as if there were no filter.
+ */
 export function isReadAsUnfiltered(run: FoundRun, filter: ReadFilter | undefined): boolean {
   return !isUnwanted(run, filter) && (filter?.covers(run) !== false || isSmall(run, 'bucket'));
 }
 
-/** Whether the part is looked up in the footer. Otherwise the run is read from its first byte. */
+/** Whether the scan finds its chunks through the footer. Otherwise it reads the run from its first byte. */
 export function needsIndex({ run, from, reverse, filter, readBytes }: ScanPart, place: Place): boolean {
-  // Backwards, all that is read is verified before the first record. That may be as much as a footer and a chunk.
+  // A backward scan verifies every chunk of a request before it yields a record. So it reads a run whole only if that
+  // is no more than a footer and a chunk would take, or than the size that its requests have grown to.
   if (reverse && filter === undefined)
     return run.chunks > 1 && run.byteLength > Math.max(readBytes, 2 * SHORT_READ_BYTES);
   if (filter === undefined && from <= run.firstOffset) return false;
@@ -99,7 +118,7 @@ export interface WantedRecords {
   readonly filter?: ReadFilter | undefined;
 }
 
-/** Those of the runs, which are in the order of reading, that may be fetched before they are reached. */
+/** Selects the runs that may be fetched before the reader reaches them. `runs` are in the order of reading. */
 export function runsAhead(runs: readonly FoundRun[], { from, to, limit, filter }: WantedRecords): FoundRun[] {
   const ahead: FoundRun[] = [];
   let records = 0;
@@ -112,14 +131,17 @@ export function runsAhead(runs: readonly FoundRun[], { from, to, limit, filter }
   return ahead;
 }
 
-/** One read for several pieces of an object. */
+/** One request that reads several pieces of an object, and the bytes between them. */
 export interface Request<Piece> {
   readonly position: number;
   end: number;
   readonly pieces: [Piece, ...Piece[]];
 }
 
-/** Joins neighbours among ascending pieces. `gapShare`: the unwanted bytes that a request may have per wanted byte. */
+/**
+ * Groups pieces, which must be in ascending order, into requests. A request may read up to `gapShare` unwanted bytes
+ * between its pieces for each wanted byte.
+ */
 export function requestsOf<Piece extends { span: ByteRange }>(pieces: Piece[], gapShare: number): Request<Piece>[] {
   const requests: Request<Piece>[] = [];
   let wantedBytes = 0;
@@ -139,10 +161,13 @@ export function requestsOf<Piece extends { span: ByteRange }>(pieces: Piece[], g
   return requests;
 }
 
-/** The two time bounds of each chunk whose header was seen, for as long as its footer is cached. */
+/**
+ * The earliest and latest timestamp of each chunk that a filtered scan has read, and `NaN` for the other chunks. They
+ * are kept for as long as the footer is cached.
+ */
 const knownTimes = new WeakMap<SegmentFooter, Float64Array>();
 
-/** A run in the footer of its segment. Chunks are named by their index in the segment. */
+/** Finds a run's chunks in the footer of its segment. A chunk is identified by its index in the segment. */
 export class ChunkIndex {
   /** The run's chunks are [`first`, `end`). */
   readonly first: number;
@@ -151,7 +176,7 @@ export class ChunkIndex {
   readonly #run: FoundRun;
   readonly #footer: SegmentFooter;
   readonly #entry: FooterRun;
-  /** What the footer's offsets count from. */
+  /** The number to add to an offset in the footer, which may be relative to the run, to get the stream's offset. */
   readonly #base: number;
 
   constructor(run: FoundRun, reader: SegmentReader, entry: FooterRun) {
@@ -164,7 +189,7 @@ export class ChunkIndex {
     this.#base = entry.relative ? run.firstOffset : 0;
   }
 
-  /** `undefined` outside the run. */
+  /** The index of the chunk that covers `offset`, or `undefined` if the offset is outside the run. */
   chunkAt(offset: number): number | undefined {
     return this.#footer.chunkForOffset(this.#entry, offset - this.#base);
   }
@@ -199,8 +224,9 @@ export class ChunkIndex {
   }
 
   /**
-   * The part in the order of reading, one request at a time. Requests start small and grow, so a short reading costs a
-   * chunk and a long one few requests. Each begins and ends with a chunk that is needed.
+   * Divides the part into spans, in the order of reading. Each is either read with one request (`isRead`), or skipped
+   * because the filter needs none of its chunks. A span that is read begins and ends with a needed chunk. Requests
+   * start small and grow, so a read of few records fetches little and a long read sends few requests.
    */
   *steps(part: ScanPart): Generator<[span: ChunkSpan, isRead: boolean]> {
     const { reverse, filter } = part;
@@ -224,7 +250,11 @@ export class ChunkIndex {
     }
   }
 
-  /** Notes the exact time bounds of a chunk. Only its checksum vouches for them, so they are not read beforehand. */
+  /**
+   * Remembers the exact time bounds of a chunk that was read, so that later scans can skip it. Reading only chunk
+   * headers to skip by them was rejected: that takes a request for each chunk, and since the checksum covers only the
+   * whole chunk, a corrupt header could hide records.
+   */
   learn({ position, header }: StoredChunk): void {
     const footer = this.#footer;
     const index = partition(this.first, this.end, (each) => footer.chunkPosition(each) < position);
@@ -232,7 +262,14 @@ export class ChunkIndex {
     knownTimes.getOrInsertComputed(footer, () => new Float64Array(2 * footer.chunks).fill(NaN)).set(bounds, 2 * index);
   }
 
-  /** The footer has the run's latest time up to each chunk, and with the run's lateness that gives the earliest too. */
+  /**
+   * Whether the chunk may hold records in the filter's times. Unless its exact bounds are known, they are estimated.
+   * The footer has the run's latest timestamp up to each chunk, which is the upper bound. It also has the run's
+   * *lateness*: how much earlier than a record of an earlier chunk any record can be. That gives the lower bound.
+   *
+   * Storing both bounds of each chunk would serve unsorted runs better, but needs a new format of segments. Stopping at
+   * the first chunk behind the filter's times would lose late records.
+   */
   #isNeeded(index: number, filter: ReadFilter): boolean {
     const footer = this.#footer;
     const known = knownTimes.get(footer);

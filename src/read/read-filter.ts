@@ -1,4 +1,4 @@
-/** The `since`, `until`, `key` and `where` of a reading: what it wants, and what it has spent on other records. */
+/** Applies a read's options `since`, `until`, `key` and `where`, and counts the work spent on other records. */
 import { ABSENT } from '../record/frame-format.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../record/header-format.ts';
@@ -37,7 +37,7 @@ export function hasFilter({ since, until, key, where }: FilterOptions): boolean 
   return since !== undefined || until !== undefined || key !== undefined || where !== undefined;
 }
 
-/** For the options of a caller. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. */
+/** Validates the filter in a caller's options. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. */
 export function checkFilter(options: FilterOptions): void {
   checkTimeUnit('since', options.since);
   checkTimeUnit('until', options.until);
@@ -47,11 +47,14 @@ export function checkFilter(options: FilterOptions): void {
 export class ReadFilter {
   readonly since: number;
   readonly until: number;
-  /** A time in `from` is found among all records, so nothing with this time or a later one may be skipped. */
+  /**
+   * The timestamp in `from: { timestamp }`, while the cursor is still searching for its start. That search considers
+   * all records, matching or not, so no run or chunk with this timestamp or a later one may be skipped.
+   */
   sought: number = Infinity;
-  /** Bytes that were decoded and dropped, and a charge for each look at time bounds. */
+  /** The bytes that were read and did not match, plus a fixed amount for each run that was skipped unread. */
   passedBytes: number = 0;
-  /** Whether it asks for more than times. No index tells where such records lie. */
+  /** Whether the filter has `key` or `where`. No index finds such records, so they cannot help to skip chunks. */
   readonly isByContent: boolean;
   readonly #key: Uint8Array | null | undefined;
   readonly #where: FieldConditions | undefined;
@@ -65,24 +68,24 @@ export class ReadFilter {
     this.#where = where === undefined ? undefined : new FieldConditions(where);
   }
 
-  /** `undefined` for a reading without a filter. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. */
+  /** Returns `undefined` if the options have no filter. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming a bad option. */
   static of(options: FilterOptions): ReadFilter | undefined {
     return hasFilter(options) ? new ReadFilter(options) : undefined;
   }
 
-  /** Whether it wants every time within these bounds. */
+  /** Whether every timestamp within these bounds passes `since` and `until`. */
   covers({ firstTimestamp, lastTimestamp }: TimeRange): boolean {
     return firstTimestamp >= this.since && lastTimestamp < this.until;
   }
 
-  /** Whether records within these bounds have to be read. */
+  /** Whether a run or chunk with these time bounds must be read, because it may hold a match or the start. */
   needs({ firstTimestamp, lastTimestamp }: TimeRange): boolean {
     if (lastTimestamp === -Infinity) return false;
     const first = Math.max(firstTimestamp, this.since);
     return (first <= lastTimestamp && first < this.until) || lastTimestamp >= this.sought;
   }
 
-  /** For a record that is in no batch. */
+  /** Whether one encoded record matches. Feeds use this, because they hold records outside of batches. */
   admits(view: DataView, record: RecordContent): boolean {
     const { timestamp, contentAt, keyWord } = record;
     if (timestamp < this.since || timestamp >= this.until) return false;
@@ -95,7 +98,7 @@ export class ReadFilter {
     return hasKey && (this.#where?.includes(content.subarray(keyFieldBytes(keyWord))) ?? true);
   }
 
-  /** The matching records of a forward batch. */
+  /** Returns the matching records of a batch, which must be in ascending order. */
   apply(batch: RecordBatch): RecordBatch {
     const timely = this.since > -Infinity || this.until < Infinity ? batch.between(this.since, this.until) : batch;
     const keyed = this.#key === undefined ? timely : this.#withKey(timely);
@@ -111,12 +114,13 @@ export class ReadFilter {
     return batch.pick(matches);
   }
 
-  /** A `length` of -1 stands for no key. */
+  /** Whether the `length` bytes at `at` pass the filter's `key`. A `length` of -1 stands for a record without a key. */
   #isKey(bytes: Buffer, at: number, length: number): boolean {
     const key = this.#key;
     if (key === undefined || key === null) return key === undefined || length < 0;
     if (length !== key.length) return false;
-    // From the end, where keys with a common prefix differ. A call of `compare` costs more than most keys do.
+    // The loop starts at the end, where keys with a common prefix differ. For most keys it is faster than a call of
+    // `Buffer.compare`.
     for (let index = length - 1; index >= 0; index -= 1) if (bytes[at + index] !== key[index]) return false;
     return true;
   }

@@ -1,4 +1,4 @@
-/** How a stream is read. */
+/** The public options of a read, and their validation. */
 import { checkFunction, checkSignal, flag, invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { checkOffset } from '../errors/offset-checks.ts';
 import { checkOptionNames, copyOptions } from '../errors/option-names.ts';
@@ -14,16 +14,19 @@ export type ReadFrom =
   | 'first'
   /** The newest record. */
   | 'last'
-  /** Behind the newest record: only what becomes durable once the first record is asked for. */
+  /** After the newest record: the read returns only records that become durable after its iteration has begun. */
   | 'next'
   /** At this offset. */
   | number
   /** At the first record with this timestamp or a later one, in offset order. */
   | {
-      /** In the forms of `since`. Later records are returned whatever their time; `since` filters. */
+      /**
+       * Takes the same forms as `since`. All records after the start are returned, whatever their timestamps. To leave
+       * out earlier times, use `since`.
+       */
       readonly timestamp: BoundInput;
     }
-  /** Behind the offset stored for this reference; at the oldest record when there is none. */
+  /** After the offset stored for this reference, or at the oldest record if no offset is stored. */
   | {
       /** The name that the offset was stored under. */
       readonly reference: string;
@@ -73,16 +76,19 @@ export interface ReadOptions extends FilterOptions {
    * with `skipped` or with `reverse`, where it ends the reading.
    */
   readonly onTrimmed?: 'error' | 'skip';
-  /** Told of the offsets that were passed over, [from, to), and for a consumer also of expired tombstones. */
+  /**
+   * Called with the offsets [from, to) that were removed before the read reached them. For a consumer it is also called
+   * with the offsets of tombstones that expired before it read them.
+   */
   readonly skipped?: (from: number, to: number) => void;
 }
 
 /** How a stream is read batch by batch. */
 export interface BatchReadOptions extends ReadOptions {
   /**
-   * Read each batch into the memory of the one before: a batch, its keys and its values are then valid only until the
-   * next one is asked for. For readers that are done with a batch by then, it saves allocating as many bytes as are
-   * read, and collecting them. Default false.
+   * Read each batch into the memory of the previous one. A batch, its keys and its values are then valid only until the
+   * next batch is asked for. A reader that is done with each batch by then saves the allocation and the garbage
+   * collection of all the bytes that it reads. Default false.
    */
   readonly reuse?: boolean;
 }
@@ -103,12 +109,12 @@ const BATCH_NAMES: ReadonlySet<string> = new Set([...READ_OPTIONS, 'reuse']);
 const FROM_NAMES: ReadonlySet<string> = new Set(['timestamp', 'reference']);
 const PLACES: ReadonlySet<unknown> = new Set(['first', 'last', 'next']);
 
-/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; offsets and references are judged by the stream. */
+/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. The stream checks the offset or reference in `from`. */
 export function checkReadOptions(options: ReadOptions): void {
   check(options, READ_OPTIONS);
 }
 
-/** As `checkReadOptions`. */
+/** Checks the same as `checkReadOptions`, and also allows `reuse`. */
 export function checkBatchReadOptions(options: BatchReadOptions): void {
   check(options, BATCH_NAMES);
   flag('reuse', options.reuse);
@@ -137,7 +143,10 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   if (typeof from === 'object') checkFromNames(from);
 }
 
-/** A bound such as `'10s'` counts back from the call. It must not move while a follower waits for an outage to end. */
+/**
+ * Turns times that are given as text into numbers. A time such as `'10s'` counts back from the call, and must not move
+ * if a follower only finds its start after waiting for an outage to end.
+ */
 export function withFixedTimes(options: BatchReadOptions): BatchReadOptions {
   const { from, since, until } = options;
   const start = typeof from === 'object' && 'timestamp' in from ? from.timestamp : undefined;
@@ -150,7 +159,7 @@ export function withFixedTimes(options: BatchReadOptions): BatchReadOptions {
   };
 }
 
-/** Whether a forward reading goes on behind removed records. */
+/** Whether a forward read continues at the log start, instead of failing, when a trim has overtaken it. */
 export function skipsTrimmed({ onTrimmed, skipped }: Pick<ReadOptions, 'onTrimmed' | 'skipped'>): boolean {
   return onTrimmed === undefined ? skipped !== undefined : onTrimmed === 'skip';
 }
@@ -171,7 +180,7 @@ function checkTo(to: unknown, reverse: boolean | undefined): void {
   if (to !== -1 || reverse !== true) checkOffset(to);
 }
 
-/** For a `from` that is no place: names the field that it misspells, if any. */
+/** Called with an invalid `from`. If one of its fields looks like a misspelling, throws an error that names it. */
 export function checkFromSpelling(from: unknown, names: ReadonlySet<string>, subject: string): void {
   if (isPlainObject(from) && Object.keys(from).some((name) => nearestName(name, names) !== undefined))
     checkOptionNames(from, names, subject, 'from.');

@@ -1,4 +1,7 @@
-/** The async iterator protocol over items that are usually there at once. */
+/**
+ * The async iterators that callers get from a read, of batches or of single records. They are written by hand because
+ * the next item is usually in memory already, and because a read must be able to end while a call waits.
+ */
 import { onAbort } from '../base/abort-listeners.ts';
 import { queueMicrotask } from '../base/event-loop.ts';
 import type { RecordBatch, StreamRecord } from '../record/record-batch.ts';
@@ -10,18 +13,18 @@ type Result<Item> = IteratorResult<Item, undefined>;
 
 const END: Result<never> = { value: undefined, done: true };
 
-/** Calls of `next` may overlap: each gets the item behind that of the call before it. */
+/** Implements an async generator on top of `pull` and `end`. Overlapping calls of `next` get the items in order. */
 export abstract class Reading<Item extends object> implements AsyncGenerator<Item, undefined, unknown> {
-  /** The last call that waits; later ones queue up behind it. */
+  /** The latest call of `next` that still waits. A new call is queued behind it. */
   #pending: Promise<Result<Item>> | undefined;
 
   /** The next item, or `undefined` at the end. Calls must not overlap. */
   abstract pull(): Soon<Item | undefined>;
 
-  /** A `pull` that waits is answered with the end, and so is every later one. */
+  /** Ends the read. A `pull` that is waiting returns `undefined`, and so does every later one. */
   abstract end(): void;
 
-  /** As the option `reuse`. It must be called before the first `pull`. */
+  /** Has the same effect as the option `reuse`. It must be called before the first `pull`. */
   reuseMemory?(): void;
 
   [Symbol.asyncIterator](): this {
@@ -38,7 +41,7 @@ export abstract class Reading<Item extends object> implements AsyncGenerator<Ite
     }
   }
 
-  /** Ends the reading; calls of `next` that wait are answered with the end. */
+  /** Ends the read. Calls of `next` that are waiting resolve with `done`. */
   async return(_value?: unknown): Promise<Result<Item>> {
     this.end();
     return END;
@@ -73,18 +76,24 @@ interface Divisible<Batch> {
   first(count: number): Batch;
 }
 
-/** Batches of a reading. */
+/**
+ * Runs a cursor's generator and stops it at the limit. An abort rejects the waiting call at once, whatever the cursor
+ * waits for. Requests in progress run on until their answer or timeout, because other readers may share them.
+ */
 export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends Reading<Batch> {
   readonly #steps: Steps<Batch>;
   readonly #halt = new Halt();
-  /** Records that may still be delivered; 0 once it has ended. */
+  /** How many more records may be delivered. It is 0 once the read has ended. */
   #left: number;
   readonly #signal: AbortSignal | undefined;
-  /** Such a reading always waits, so an abort or a close right after a call of `next` still fails that call. */
+  /**
+   * Whether the read follows or has a signal. Its `pull` then always returns a promise, even for a batch in memory, so
+   * that an abort or a close right after a call of `next` still fails that call.
+   */
   readonly #isInterruptible: boolean;
-  /** Answers the call that waits. */
+  /** Settles the `pull` that is waiting, if there is one. */
   #answer: ((batch: Soon<Batch | undefined>) => void) | undefined;
-  /** What the next call fails with. */
+  /** An error that arrived while no `pull` was waiting. The next `pull` throws it. */
   #interruption: { readonly error: unknown } | undefined;
 
   constructor(steps: (halt: Halt) => Steps<Batch>, limit: number, follows: boolean = false, signal?: AbortSignal) {
@@ -125,11 +134,11 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
 
   #wait(promise: Promise<unknown> | undefined): Promise<Batch | undefined> {
     return new Promise((resolve) => {
-      // Only while a call waits: a reading that is dropped half way must not stay on the signal.
+      // The abort listener exists only while a call waits, so that the signal does not keep an abandoned read alive.
       const signal = this.#signal;
       const leave = signal && onAbort(signal, () => this.#fail(readAborted(signal)));
-      // V8 allocates a function literal that is assigned to a property in the old generation. From there, it would keep
-      // the promise and its batch until a full collection.
+      // The function is assigned to a constant first. V8 allocates a function literal that is assigned directly to a
+      // property in its old generation, where it would keep the promise and the batch until a full collection.
       const answer = (batch: Soon<Batch | undefined>): void => {
         this.#answer = undefined;
         leave?.();
@@ -150,7 +159,10 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
     else this.#answer(Promise.reject(error));
   }
 
-  /** While a call waits, this may come from a listener that the cursor has called. A running generator cannot end. */
+  /**
+   * Stops the cursor. While a `pull` waits, the caller may be a callback such as `skipped`, which runs inside the
+   * generator. A running generator cannot be ended, so in that case a microtask ends it.
+   */
   #interrupt(): void {
     if (this.#answer === undefined) {
       this.#stop();
@@ -161,7 +173,7 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
     this.#halt.set();
   }
 
-  /** A request that the cursor waits for runs on, and its answer is dropped. */
+  /** Ends the generator now. A request that the cursor is waiting for runs on, and its answer is dropped. */
   #stop(): void {
     this.#left = 0;
     this.#halt.set();
@@ -170,12 +182,12 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
 }
 
 interface Records<Item> {
-  /** Read anew before each record. */
+  /** The iterator reads this again before each record, because the batch of a feed may shrink while it is consumed. */
   readonly length: number;
   record(index: number): Item;
 }
 
-/** Records one by one. */
+/** Hands out the records of batches one by one. */
 export class RecordIterator<Item extends object = StreamRecord> extends Reading<Item> {
   readonly #batches: Reading<Records<Item>>;
   readonly #signal: AbortSignal | undefined;

@@ -1,13 +1,14 @@
 /**
- * Counts the moments at which records may have gone: a log start moved, a stream was deleted, other processes were
- * looked at. Whoever goes by an answer from before such a moment asks whether what it names is still there.
+ * Counts the events that may have removed records: a trim or the deletion of a stream, and each poll of a read-only
+ * store, which may have brought in the removals of other processes. A reader remembers the count with a lookup. If the
+ * count has changed since, the reader checks whether the records that it found are still there.
  */
 import { StreamChanges } from './stream-changes.ts';
 
 export class Removals {
-  /** Trims and deletions by this process. */
+  /** Which streams `happened` was called for. */
   readonly trims: StreamChanges = new StreamChanges();
-  /** Its truncations, which the counts leave out. */
+  /** Which streams were truncated. Truncations add to neither `count` nor `own`. */
   readonly truncations: StreamChanges = new StreamChanges();
   #count = 0;
   #own = 0;
@@ -16,19 +17,22 @@ export class Removals {
     return this.#count;
   }
 
-  /** Those that this process has caused. */
+  /** The part of `count` that comes from `happened`, and not from `suspected`. */
   get own(): number {
     return this.#own;
   }
 
-  /** This process has removed records of the stream. */
+  /**
+   * Notes that this process has trimmed or deleted the stream. A read-only store that reads the WAL also calls this for
+   * each stream that the manifest shows as changed.
+   */
   happened(streamId: number): void {
     this.trims.note(streamId);
     this.#own += 1;
     this.#count += 1;
   }
 
-  /** Other processes may have removed records. */
+  /** Notes that other processes may have removed records of any stream. */
   suspected(): void {
     this.#count += 1;
   }

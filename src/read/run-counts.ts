@@ -1,15 +1,15 @@
-/** Counts the records in a part of a run that key compaction has thinned out. No index says where its gaps are. */
+/** Counts the records in a part of a run that has gaps. No index says where the gaps are, so the part is scanned. */
 import { lru } from '../base/lru.ts';
 import type { Coordinator, FindLimits, FoundRun } from '../coordinator/coordinator.ts';
 
-/** Answers that are remembered, in all and of one run. One that is forgotten takes a read again. */
+/** How many counts are remembered in all, and for one run. A forgotten count takes another scan. */
 const COUNTS_MAX = 65_536;
 export const RUN_COUNTS_MAX = 1_024;
 export const RUNS_AT_ONCE: FindLimits = { maxRuns: 256, maxBytes: Infinity };
 
-/** The batches with the run's records from `from` to `to - 1`. */
+/** Yields the batches with the run's records from `from` to `to - 1`. */
 type Scan = (run: FoundRun, from: number, to: number) => AsyncIterable<{ readonly length: number }>;
-/** An offset, and the run's records below it. */
+/** An offset, and how many of the run's records lie below it. */
 type KnownCount = readonly [offset: number, records: number];
 
 /** Whether every offset of the run has a record. */
@@ -18,19 +18,25 @@ export function isDense({ firstOffset, nextOffset, records }: FoundRun): boolean
 }
 
 export class RunCounts {
-  /** By stream id, the epoch in which all its runs were found dense. */
+  /** For each stream id, the epoch in which none of the stream's runs was found to have gaps. */
   readonly #denseEpochs = lru<number, number>(COUNTS_MAX);
   readonly #scan: Scan;
-  /** The most recently used come last. */
+  /** The remembered counts of each run, with the most recently used one last. */
   readonly #counts = lru<string, readonly KnownCount[]>(COUNTS_MAX, { weigh: (counts) => counts.length });
-  /** Counts under way, by run and offset. Polls must not pile up reads on a slow object store. */
+  /**
+   * The scans in progress, by run and offset. Callers that poll share one, so that their requests do not pile up on a
+   * slow object store.
+   */
   readonly #counting = new Map<string, Promise<number>>();
 
   constructor(scan: Scan) {
     this.#scan = scan;
   }
 
-  /** Reads from the nearest end or earlier answer, so following a consumer costs only what it has passed. */
+  /**
+   * Returns how many of the run's records lie below `offset`. It scans from the nearest offset whose count is known, so
+   * counting again at a consumer's new offset reads only what the consumer has passed since.
+   */
   async below(run: FoundRun, offset: number): Promise<number> {
     if (offset <= run.firstOffset || run.records === 0) return 0;
     if (offset >= run.nextOffset) return run.records;
@@ -41,8 +47,9 @@ export class RunCounts {
   }
 
   /**
-   * Whether a truncation may have cut a run with gaps. The totals count such a run whole, which can make up for the
-   * gaps. A stream without any is walked once in each epoch.
+   * Whether a stream that was truncated has a run with gaps. The coordinator's total of records cannot tell: it counts
+   * all records of such a run, even truncated ones, and those may make up for the gaps. If no run has gaps, that is
+   * remembered until the epoch changes.
    */
   async mayHideGaps(coordinator: Pick<Coordinator, 'findRuns'>, streamId: number, epoch: number): Promise<boolean> {
     if (epoch === 0 || this.#denseEpochs.get(streamId) === epoch) return false;

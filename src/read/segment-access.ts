@@ -1,4 +1,7 @@
-/** Adds point reads to the fetcher. They go through the footer, and chunks that they come back to are cached. */
+/**
+ * Adds point reads to the fetcher. A point read finds its chunk through the footer, and a chunk that is read repeatedly
+ * is cached in decoded form. A store with a bucket also has a *block cache*, which holds raw ranges of objects.
+ */
 import { alignUp } from '../base/bytes.ts';
 import { youngBuffers } from '../base/garbage-limit.ts';
 import { lru } from '../base/lru.ts';
@@ -18,43 +21,49 @@ import { Fetcher, originOf } from './fetch.ts';
 import { ChunkIndex, isSmall, wholeSpan } from './plan.ts';
 import { RunCounts } from './run-counts.ts';
 
-/** Objects whose cached chunks can be found; the chunks of others age out. */
+/**
+ * For how many objects the numbers of their chunks are remembered. The cached chunks of a forgotten object can no
+ * longer be found, and are evicted in time.
+ */
 const NAMED_OBJECTS_MAX = 4_096;
-/** Memory of a larger chunk is left to the collector: one large record must not take it for good. */
+/** The buffer of a larger chunk is not reused, so that one large record does not occupy that memory for ever. */
 const CHUNK_BYTES_RECYCLED_MAX: number = MIB;
 
 interface ObjectsPlace {
-  /** The cache that reads pass through. Default: the object store itself, if it is one. */
+  /** The block cache that reads pass through. By default it is the object store itself, if that is such a cache. */
   readonly blocks?: CachingObjectStore | undefined;
   readonly isShared?: boolean;
 }
 
 export class SegmentAccess extends Fetcher {
   readonly counts: RunCounts = new RunCounts((run, from, to) => {
-    // As much as these offsets take, if each has a record of the average size.
+    // A request is as large as these offsets would be if each had a record of the average size.
     const likely = alignUp((to - from) * Math.ceil(run.byteLength / run.records), FRAME_BYTES_TARGET);
     const readBytes = isSmall(run, this.place) ? MIB : likely;
-    // Records that a truncation has cut off are counted too.
+    // The scan goes beyond the run's `endOffset`, because the counts include records that were truncated.
     return this.scan({ ...run, endOffset: run.nextOffset }, from, { to, memory: new BatchMemory(), readBytes });
   });
   readonly #blocks: CachingObjectStore | undefined;
   readonly #chunkMemory = new SpareMemory();
   readonly #cache: BatchCache<number>;
-  /** Chunks are named by numbers, which are looked up faster than strings: that of each object's first chunk. */
+  /**
+   * The cache's keys are numbers, which are faster to look up than strings. This holds the number of each object's
+   * first chunk, and its other chunks follow in order.
+   */
   readonly #firstNames = lru<string, number>(NAMED_OBJECTS_MAX);
   #nextName = 0;
-  /** Batches on their way: those who miss the same one wait together. */
+  /** The chunks that are being loaded into the cache. Reads that need the same chunk wait for the same load. */
   readonly #loading = new Map<number, Promise<RecordBatch>>();
 
   constructor(objects: ObjectStore, storeId: Uint8Array, cacheBytes: number, place: ObjectsPlace = {}) {
     const blocks = place.blocks ?? (objects instanceof CachingObjectStore ? objects : undefined);
     super(objects, storeId, blocks !== undefined || place.isShared === true ? 'bucket' : 'directory');
     this.#blocks = blocks;
-    // One budget: what decoded chunks hold is taken from the block cache.
+    // The two caches share one budget: the block cache shrinks by as many bytes as the decoded chunks take.
     this.#cache = new BatchCache(cacheBytes, blocks && ((bytes): void => blocks.lend(bytes)));
   }
 
-  /** What chunks and blocks hold. */
+  /** The bytes in the cache of decoded chunks and in the block cache together. */
   get cachedBytes(): number {
     return this.#cache.bytes + (this.#blocks?.cachedBytes ?? 0);
   }
@@ -64,7 +73,7 @@ export class SegmentAccess extends Fetcher {
     for (const cache of [this.#cache, this.#blocks]) cache?.scale(Math.min(1, share));
   }
 
-  /** Drops the object from the block cache, for those who must see what the object store holds. */
+  /** Drops the object from the block cache, for callers such as `verify` that must see what the object store holds. */
   uncache(objectKey: string): void {
     this.#blocks?.forget(objectKey);
   }
@@ -84,9 +93,10 @@ export class SegmentAccess extends Fetcher {
       this.#loading.set(name, loading);
       return copyRecord(await loading, offset);
     }
-    // The chunk is not kept: its memory is used again, and the one record is copied.
+    // The chunk will not be cached. It is read into a reused buffer, decompressed only as far as the record, and the
+    // record is copied out.
     try {
-      // Nothing is awaited between such a read and the copy of its record, so reads share one memory.
+      // All blocking reads use the same buffer. That is safe because nothing is awaited until the record is copied.
       const now = reader.chunkNow(index, run.firstOffset);
       const chunk = now ?? (await reader.chunk(index, run.firstOffset, this.#chunkMemory));
       this.#cache.passed(name, chunk.header.rawBytes);
@@ -100,14 +110,17 @@ export class SegmentAccess extends Fetcher {
     }
   }
 
-  /** The one chunk of a run that carries tracking: a snapshot is its first, anything else lies in or on its last. */
+  /**
+   * Returns the chunk that holds the run's tracking. If that is a snapshot of the whole tracking, it is the run's first
+   * chunk. Any other tracking is stored with the run's last chunk.
+   */
   async trackingChunk(run: FoundRun): Promise<StoredChunk> {
     try {
       if (this.place === 'bucket' && isSmall(run, this.place)) {
         return [...(await this.chunks(run, wholeSpan(run)))].at(run.trackingSnapshot ? 0 : -1) as StoredChunk;
       }
     } catch (error) {
-      // Corruption of the run's records must not cost its tracking, which the footer finds without them.
+      // A corrupt chunk of records must not make the tracking unreadable, so the footer is used to read only its chunk.
       if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) throw error;
     }
     const { reader, first, end } = await this.index(run);

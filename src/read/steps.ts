@@ -1,14 +1,14 @@
 /**
- * A cursor is a plain generator that yields its batches, and a promise wherever it has to wait. A read that memory
- * answers then creates no promise, where an async generator takes several for each batch at each level.
+ * A cursor is a plain generator, not an async one. It yields its batches, and yields a promise wherever it has to wait.
+ * A read from memory then creates no promise, whereas nested async generators each create several for every batch.
  */
 
 export type Soon<Value> = Value | Promise<Value>;
 
-/** After a promise, it is resumed with that promise's value or error. */
+/** The type of such a generator. After it yields a promise, its driver resumes it with the promise's value or error. */
 export type Steps<Batch, Result = void> = Generator<Batch | Promise<unknown>, Result, unknown>;
 
-/** Also for a promise of another realm. */
+/** Tests for `then` instead of using `instanceof`, so that it also recognizes a promise of another `vm` context. */
 export function isPromise<Value extends object, Later>(value: Value | Promise<Later> | void): value is Promise<Later> {
   return (value as Partial<Promise<Later>> | undefined)?.then !== undefined;
 }
@@ -18,7 +18,10 @@ export function* wait<Value>(promise: Promise<Value>): Generator<Promise<Value>,
   return (yield promise) as Value;
 }
 
-/** The next batch, once `awaited` has settled; `undefined` at the end. */
+/**
+ * Drives the generator to its next batch, or returns `undefined` at its end. `awaited` is a promise that the generator
+ * has already yielded, and whose result it gets first.
+ */
 export async function resume<Batch extends object>(
   steps: Steps<Batch>,
   awaited?: Promise<unknown>,
@@ -55,8 +58,9 @@ export function* stepsOf<Batch>(batches: AsyncGenerator<Batch>): Steps<Batch> {
 }
 
 /**
- * Ends a generator, once the request that it may be waiting for does. V8 counts a function's work when it returns or
- * loops, so a generator that is always dropped at its first `yield` is never optimized.
+ * Ends an async generator, which takes effect once any request that it awaits has settled. Dropping it instead would be
+ * slower: V8 decides to optimize a function when it returns or loops, so it never optimizes a generator that is always
+ * abandoned at its first `yield`.
  */
 export function close(batches: AsyncGenerator | undefined): void {
   batches?.return(undefined).catch(() => undefined);

@@ -1,12 +1,18 @@
-/** When something last happened to each stream, in constant memory: streams that share a cell share that time. */
+/**
+ * Remembers in constant memory which streams have changed since a given moment. Streams share this many cells by their
+ * ids, so a stream may be reported as changed when only another one in its cell was. No change is missed.
+ */
 const CELLS: number = 2 ** 14;
 
 export class StreamChanges {
   #now = 0;
-  /** Absent until somebody has asked for a moment. */
+  /**
+   * The moment of the last change in each cell. It is allocated by the first call of `now`, since no earlier change can
+   * be asked about.
+   */
   #cells: Float64Array | undefined;
 
-  /** A moment for `hasChangedSince`. */
+  /** Returns the present moment, which is a count of changes, to pass to `hasChangedSince` later. */
   now(): number {
     this.#cells ??= new Float64Array(CELLS);
     return this.#now;

@@ -1,6 +1,7 @@
 /**
- * Tells a reader that what it was given has been truncated since, and other records have taken those offsets: by
- * another process, that is, since truncations of its own it is told of. The epoch of the last record it has says so.
+ * Detects that another process has truncated records which a reader has already passed. Other records may have taken
+ * their offsets since, so the check compares epochs: it asks whether the record at the reader's last offset is still
+ * the same. Truncations that this process knows of directly are in `truncations.ts`.
  */
 import { type FoundRuns, ONE_RUN, type RunCoordinator } from '../coordinator/coordinator.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
@@ -11,39 +12,47 @@ type Source = { readonly coordinator: RunCoordinator; readonly segments: Segment
 export class TruncationWatch {
   readonly #source: Source;
   readonly #streamId: number;
-  /** The last record that the reader was given; at first the one in front of where it starts, whoever has that. */
+  /**
+   * The offset and epoch of the last record that the reader passed. At first it is the offset just before the start.
+   */
   #last: { readonly offset: number; readonly epoch: number };
+  /** Whether `#last.epoch` is the record's own epoch. Otherwise it is the stream's, and the record's may be lower. */
   #isGiven = false;
 
-  /** `start`: where the reader starts, and the epoch of the stream when that was chosen. */
+  /** `start` has the offset at which the reader starts, and the stream's epoch when that offset was chosen. */
   constructor(source: Source, streamId: number, start: { readonly offset: number; readonly epoch: number }) {
     this.#source = source;
     this.#streamId = streamId;
     this.#last = { offset: start.offset - 1, epoch: start.epoch };
   }
 
-  /** The batch, which holds a record, was handed out. */
+  /** Notes that the reader has passed the last record of this batch, which must not be empty. */
   delivered(batch: RecordBatch): void {
     const last = batch.length - 1;
     this.#last = { offset: batch.offset(last), epoch: batch.epoch(last) };
     this.#isGiven = true;
   }
 
-  /** A time filter has skipped the records below `offset`, as they were in the stream's `epoch`. */
+  /** Notes that a filter by time has skipped the records below `offset` unread, while the stream was in `epoch`. */
   skipped(offset: number, epoch: number): void {
     this.#last = { offset: offset - 1, epoch };
     this.#isGiven = false;
   }
 
-  /** Whether the last record is no longer what it was. `found`: where reading would go on. */
+  /**
+   * Whether a truncation has removed the last record passed. The argument is a fresh lookup of the runs that the reader
+   * would continue with.
+   */
   async wasTruncated({ firstOffset, nextOffset, epoch, runs }: FoundRuns): Promise<boolean> {
     const last = this.#last;
     if (last.offset < firstOffset) return false;
-    // A start may be further than what is stored yet; its record has the epoch of the stream then, or an older one.
+    // Without a new epoch there was no truncation. This comes first because a read may start beyond the end of the
+    // stored runs, which the next check would mistake for one.
     if (!this.#isGiven && epoch <= last.epoch) return false;
     if (last.offset >= nextOffset) return true;
     const [next] = runs;
-    // Only a higher epoch can have come from a truncation, and it may have been right behind the record.
+    // If the next run has no higher epoch than the record, no truncation came between them. If it has, the truncation
+    // may have kept the record and removed only later ones, so the record itself is read.
     if (next === undefined || next.epoch <= last.epoch) return false;
     const [run] = (await this.#source.coordinator.findRuns(this.#streamId, last.offset, ONE_RUN)).runs;
     if (run === undefined) return true;

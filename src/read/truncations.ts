@@ -1,22 +1,25 @@
 /**
- * The truncations of each stream since the store was opened, and those that the WAL held then. Readers ask whether one
- * removed what they have delivered, and which of what they were told of segments is void. None is forgotten when it is
- * flushed: an answer that was given before the flush says nothing of it, however late it is looked at.
+ * Remembers each stream's truncations since the store was opened, including those that the WAL held at that time.
+ * Readers ask whether a truncation has removed records that they have delivered, and which offsets of a lookup are
+ * void. A truncation is remembered even after its flush, because a slow reader may still hold a lookup from before it.
  */
 import { partition } from '../segment/footer.ts';
 import type { StoredEnd } from './stream-info.ts';
 
-/** A truncation that no later one reaches below: `index` counts all of the stream. */
+/** A truncation to `nextOffset`. `index` is its number among all truncations of its stream, counted from 0. */
 interface LoggedTruncation {
   readonly index: number;
-  /** Of the records from then on. */
+  /** The epoch of the records that are appended after it. */
   readonly epoch: number;
   readonly nextOffset: number;
 }
 
 interface StreamTruncations {
   count: number;
-  /** Ascending in all fields: a deeper truncation hides the shallower ones before it. */
+  /**
+   * The truncations that still matter. A truncation replaces all earlier ones to the same or a higher offset, so the
+   * list ascends in every field.
+   */
   readonly lowest: LoggedTruncation[];
 }
 
@@ -31,14 +34,17 @@ export class Truncations {
     truncations.count += 1;
   }
 
-  /** How many there were, and the lowest offset that those after the first `since` went on at. */
+  /**
+   * Returns the number of the stream's truncations, and the lowest offset that any but the first `since` of them
+   * truncated it to (`Infinity` if there is no such truncation).
+   */
   since(streamId: number, since: number): { count: number; lowest: number } {
     const truncations = this.#streams.get(streamId);
     if (truncations === undefined) return { count: 0, lowest: Infinity };
     return { count: truncations.count, lowest: lowestFrom(truncations.lowest, 'index', since) };
   }
 
-  /** Offsets from there on are void in an answer that knows the truncations up to `storedEpoch`. */
+  /** The first void offset in a lookup that gave the epoch `storedEpoch`, or `Infinity` if none is void. */
   voidFrom(streamId: number, storedEpoch: number): number {
     return lowestFrom(this.#streams.get(streamId)?.lowest ?? [], 'epoch', storedEpoch + 1);
   }
@@ -49,7 +55,7 @@ export class Truncations {
   }
 }
 
-/** Where the first truncation whose `field` is at least `since` lets the stream go on; `Infinity` when none is. */
+/** The `nextOffset` of the first truncation whose `field` is at least `since`, or `Infinity` if there is none. */
 function lowestFrom(truncations: readonly LoggedTruncation[], field: 'index' | 'epoch', since: number): number {
   const low = partition(0, truncations.length, (index) => (truncations[index] as LoggedTruncation)[field] < since);
   return truncations[low]?.nextOffset ?? Infinity;
