@@ -57,6 +57,10 @@ export class Followers {
     return this.#streams.size;
   }
 
+  has(streamId: number): boolean {
+    return this.#streams.has(streamId);
+  }
+
   count(streamId: number): number {
     return this.#streams.get(streamId)?.size ?? 0;
   }

@@ -62,8 +62,7 @@ export class OutageRetries {
     if (this.#outages === undefined || !isOutage(error) || this.#halt.isSet) throw error;
     const { follower } = this.#halt;
     follower.look();
-    void this.#outages.pause(error, this.#failures).then(() => follower.wake());
-    this.#failures += 1;
+    void this.#outages.pause(error, this.#failures++).then(() => follower.wake());
     await follower.sleep();
   }
 }

@@ -117,5 +117,5 @@ test('followers are woken by stream, or all of them, until they leave', () => {
   assert.deepEqual(woken.splice(0), ['second']);
   followers.remove(1, second);
   followers.remove(1, second);
-  assert.deepEqual([followers.size, followers.count(1), followers.count(2)], [1, 0, 1]);
+  assert.deepEqual([followers.size, followers.has(1), followers.has(2)], [1, false, true]);
 });

@@ -5,7 +5,7 @@ import { outOfRange } from '../../errors/offset-checks.ts';
 import type { UnflushedRecords } from '../../read/cursor.ts';
 import type { Followers } from '../../read/followers.ts';
 import type { StoredEnd, StoredRange } from '../../read/stream-info.ts';
-import type { StreamChanges } from '../../read/stream-changes.ts';
+import type { StreamChanges } from '../../read/removals.ts';
 import { Truncations } from '../../read/truncations.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { tailInMemory } from '../../stream/tail-in-memory.ts';
