@@ -2,7 +2,7 @@
 import { Reading } from '../read/reading.ts';
 import { isPromise, type Soon } from '../read/steps.ts';
 import { type BatchRecord, ListBatch } from '../record/list-batch.ts';
-import type { FeedWindow } from './skip-removed/feed-window.ts';
+import type { SkippingWindow } from './skip-removed/skipping-window.ts';
 import type { FeedRecord } from './read-options.ts';
 
 /** Records of a feed, in the order of their positions. */
@@ -27,11 +27,11 @@ export class FeedBatch<
 
 /** @internal */
 export class FeedBatches extends Reading<FeedBatch> {
-  readonly #windows: Reading<FeedWindow>;
-  readonly #take: (window: FeedWindow | undefined) => FeedBatch | undefined;
+  readonly #windows: Reading<SkippingWindow>;
+  readonly #take: (window: SkippingWindow | undefined) => FeedBatch | undefined;
 
   /** Taking a record reports the gap in front of it, so a batch has at most as many as are `wanted`. */
-  constructor(windows: Reading<FeedWindow>, wanted: () => number = () => Infinity) {
+  constructor(windows: Reading<SkippingWindow>, wanted: () => number = () => Infinity) {
     super();
     this.#windows = windows;
     this.#take = (window) => window && takeBatch(window, wanted());
@@ -47,7 +47,7 @@ export class FeedBatches extends Reading<FeedBatch> {
   }
 }
 
-function takeBatch(window: FeedWindow, most: number): FeedBatch {
+function takeBatch(window: SkippingWindow, most: number): FeedBatch {
   const records: FeedRecord[] = [];
   while (records.length < most && records.length < window.length) records.push(window.record(records.length));
   return new FeedBatch(records, window.isCaughtUp);

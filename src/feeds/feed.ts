@@ -135,7 +135,8 @@ export class Feed {
     const end = await this.#index.end().catch(this.#fail);
     const lags = new Map<number, number>();
     const overtaken = new Map<number, boolean>();
-    let [next, removedTo] = [-1, 0];
+    let next = -1;
+    let removedTo = 0;
     // Consumers in the same gap share one read of it.
     for (const position of Float64Array.from(consumers, ({ offset }) => offset).sort()) {
       if (next <= position) next = await this.#firstRecord(position + 1, end, (_from, to) => void (removedTo = to));

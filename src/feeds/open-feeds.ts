@@ -5,12 +5,11 @@ import type { SpillPlace } from '../base/nameless-file.ts';
 import { freeBytes } from '../base/node-file-system.ts';
 import { Turns } from '../base/turns.ts';
 import { ONE_RUN } from '../coordinator/coordinator.ts';
-import { checkRoomForFeed } from './feed-limits.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { definitionOf, type FeedDefinition, type FeedDescription } from '../record/feed-definition.ts';
 import { INDEX_NAME_PREFIX, indexConfig, indexNameOf, isInFeed } from '../record/feed-definition.ts';
 import type { StreamContext } from '../stream/context.ts';
-import { type FeedIndex, storedIndex } from './index/feed-index.ts';
+import { type FeedIndex, PagesAhead, storedIndex } from './index/feed-index.ts';
 import { Feed } from './feed.ts';
 import { JournaledIndex } from './index/journaled-index.ts';
 import { checkStreamName } from '../stream/name.ts';
@@ -18,8 +17,8 @@ import type { StoreStreams } from '../stream/store-streams.ts';
 import type { OpenStreamOptions } from '../stream/stream-options.ts';
 import type { Stream } from '../stream/stream.ts';
 import { backfill, type FeedWriter } from './index/feed-backfill.ts';
-import { checkFeedName, checkSamePrefix, type FeedOptions, prefixOf, refusePattern } from './feed-rules.ts';
-import { PagesAhead } from './index/pages-ahead.ts';
+import { checkFeedName, checkRoomForFeed, checkSamePrefix, prefixOf, refusePattern } from './feed-rules.ts';
+import type { FeedOptions } from './feed-rules.ts';
 import { Spill } from './spill/spill.ts';
 
 export class OpenFeeds {
@@ -51,14 +50,10 @@ export class OpenFeeds {
       const nextOffset =
         lane.memtable.durableNextOffset(streamId, Infinity) ??
         (await this.#context.coordinator.findRuns(streamId, 0, ONE_RUN)).nextOffset;
+      const index = this.#streams.stateOf(streamId) ?? { streamId, nextOffset, epoch: 0, userBytes: 0 };
       // If this fails, as on a full disk, the next opening or declaration tries again.
       if (feed.isUnfinished) await this.#remove(feed.name).catch(failed);
-      else
-        lane.feeds.add(
-          feed,
-          this.#streams.stateOf(streamId) ?? { streamId, nextOffset, epoch: 0, userBytes: 0 },
-          false,
-        );
+      else lane.feeds.add(feed, index, false);
     }
   }
 

@@ -10,11 +10,12 @@ import {
   INDEX_ENTRY_BYTES,
   INDEX_FIELD,
   objectKeyHash,
+  readRun,
   RUN_BYTES,
   SPLIT_RUNS_VERSION,
   type SegmentFacts,
+  writeRun,
 } from './format.ts';
-import { readRun, writeRun } from './run-entry.ts';
 
 const FIRST_CAPACITY = 64;
 

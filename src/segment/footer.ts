@@ -10,11 +10,11 @@ import {
   type FooterRun,
   INDEX_ENTRY_BYTES,
   INDEX_FIELD,
+  readRun,
   RUN_BYTES,
   RUN_FIELD,
   STORE_ID_BYTES,
 } from './format.ts';
-import { readRun } from './run-entry.ts';
 
 /** Where a chunk lies, from the index. */
 export interface IndexedChunk {

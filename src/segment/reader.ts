@@ -72,11 +72,8 @@ export class SegmentReader {
       needed <= FOOTER_BYTES_AT_ONCE ? atOnce(parsing) : await largeFooters.take(() => inSlices(parsing, slicer));
     if (expected.checksum !== undefined && footer.checksum !== expected.checksum) {
       const found = `a footer with checksum ${footer.checksum.toString(16)}`;
-      throw segmentCorrupt(
-        objectKey,
-        place.position,
-        `expected checksum ${expected.checksum.toString(16)}, found ${found}`,
-      );
+      const problem = `expected checksum ${expected.checksum.toString(16)}, found ${found}`;
+      throw segmentCorrupt(objectKey, place.position, problem);
     }
     return new SegmentReader(source, objectKey, footer);
   }

@@ -30,6 +30,8 @@ export interface SegmentReport {
 
 /** A report stops at this many problems. */
 const PROBLEMS_MAX = 1000;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { chunk: 20, byte: 1 / 256 };
 
 /**
  * Checks a segment. Rejects only when it cannot be read at all; corruption is in the report. The records of the streams
@@ -117,7 +119,7 @@ class Verification {
           this.#chunks += 1;
           if (!this.#uncounted.has(run.streamId)) this.#records += chunk.header.recordCount;
           index += 1;
-          await this.#slicer.spend(20 + body.length / 256);
+          await this.#slicer.spend(WORK.chunk + WORK.byte * body.length);
         }
       });
       whole &&= passed;

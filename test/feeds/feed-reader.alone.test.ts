@@ -6,7 +6,7 @@ import { type Feed, type FeedRecord, MillraceError, type Store, type Stream } fr
 import { Slicer } from '../../src/base/slices.ts';
 import type { RunsAnswer } from '../../src/coordinator/coordinator.ts';
 import { StandbyLag } from '../../src/backends/postgres/standby-lag.ts';
-import { FeedWindow } from '../../src/feeds/skip-removed/feed-window.ts';
+import { SkippingWindow } from '../../src/feeds/skip-removed/skipping-window.ts';
 import { shortOrLong } from '../support/length.ts';
 import { openStreamsOf } from '../support/open-streams.ts';
 import { type Steer, steered } from '../support/steered-object-store.ts';
@@ -309,12 +309,12 @@ test('a window of large records ends early, and loses none', async (t) => {
   const mebibyte = 1024 * 1024;
   for (let at = 0; at < 90; at += 1) await streams[at % 3]!.append(Buffer.alloc(mebibyte, at));
   await store.flush();
-  const { mock } = t.mock.method(FeedWindow.prototype, 'load');
+  const { mock } = t.mock.method(SkippingWindow.prototype, 'load');
   let count = 0;
   for await (const { value } of feed.read()) assert.ok(value?.equals(Buffer.alloc(mebibyte, count++)));
   assert.equal(count, 90);
   assert.ok(mock.callCount() > 3);
-  for (const call of mock.calls) assert.ok((call.this as FeedWindow).held.bytes <= 32 * mebibyte);
+  for (const call of mock.calls) assert.ok((call.this as SkippingWindow).held.bytes <= 32 * mebibyte);
 });
 
 for (const wal of [WAL, false] as const) {

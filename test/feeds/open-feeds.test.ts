@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { checkRoomForFeed } from '../../src/feeds/feed-limits.ts';
+import { checkRoomForFeed } from '../../src/feeds/feed-rules.ts';
 import { attachProducer, restore, type Store } from '../../src/index.ts';
 import { FEEDS_MAX, FEEDS_PER_STREAM_MAX, HEADERS_MAX } from '../../src/limits/limits.ts';
 import { until } from '../support/child-processes.ts';

@@ -12,6 +12,8 @@ import type { StreamContext } from '../../stream/context.ts';
 import { streamPages, userStreams } from '../../stream/stream-listing.ts';
 
 const ENTRIES_AT_ONCE: number = 1_024 * PAGE_ENTRIES_MAX;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { entry: 0.05 };
 
 /** What feeds need of the writer of a store with a WAL. */
 export interface FeedWriter {
@@ -92,7 +94,7 @@ class FirstEntries {
     for (const end = this.#entries.length; this.#seen < end; this.#seen += 1) {
       const streamId = this.#entries.streamId(this.#seen);
       if (!this.#indexes.has(streamId)) this.#indexes.set(streamId, this.#seen);
-      const pause = slicer.spend(0.05);
+      const pause = slicer.spend(WORK.entry);
       if (pause !== undefined) await pause;
     }
   }

@@ -1,19 +1,20 @@
 /** Where the readers of a feed get its pages. */
 import { required } from '../../base/assert.ts';
 import { alignUp } from '../../base/bytes.ts';
+import { lru } from '../../base/lru.ts';
 import { KIB, MIB } from '../../limits/limits.ts';
 import { readBatchesFrom } from '../../read/cursor.ts';
 import { Halt } from '../../read/halt.ts';
 import type { FeedPage } from '../../record/feed-page.ts';
 import { rangeOf, RangeWatch } from '../../stream/stream-range.ts';
 import type { Stream } from '../../stream/stream.ts';
-import type { PagesAhead } from './pages-ahead.ts';
 
 /** How far the index is read for a reader that has used up what was decoded ahead for it. */
 const AHEAD_BYTES: number = 256 * KIB;
 const AHEAD_PAGES = 4_096;
 /** Each may take a request. */
 const AHEAD_BATCHES = 16;
+const STRETCHES_MAX = 16;
 
 export interface FoundPages {
   /** Ascending. The first may begin below the asked position. Positions that no page covers have no record. */
@@ -101,4 +102,32 @@ async function readPages(index: Stream, from: number, minBytes: number, readsAhe
     if (bytes < minBytes) throw error;
   }
   return { pages, nextPosition };
+}
+
+/** All pages of an index from a position up to the last of them. */
+interface Stretch {
+  readonly streamId: number;
+  readonly from: number;
+  readonly pages: readonly FeedPage[];
+}
+
+/** Pages that were decoded before a reader asked for them. */
+export class PagesAhead {
+  readonly #stretches = lru<Stretch, true>(STRETCHES_MAX);
+
+  keep(streamId: number, from: number, pages: readonly FeedPage[]): void {
+    this.#stretches.set({ streamId, from, pages }, true);
+  }
+
+  /** The pages from `position` on: none at the very end of a stretch, and `undefined` outside all. */
+  from(streamId: number, position: number): readonly FeedPage[] | undefined {
+    let found: FeedPage[] | undefined;
+    for (const stretch of this.#stretches.keys()) {
+      const end = stretch.pages.at(-1)?.nextPosition ?? stretch.from;
+      if (stretch.streamId !== streamId || position < stretch.from || position > end) continue;
+      found = stretch.pages.filter(({ nextPosition }) => nextPosition > position);
+      if (found.length > 0 && this.#stretches.get(stretch) === true) break;
+    }
+    return found;
+  }
 }

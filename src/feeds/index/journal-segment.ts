@@ -12,7 +12,8 @@ import { FrameMemory } from '../../record/frame-writer.ts';
 import { FrameChunker } from '../../segment/frame-chunker.ts';
 import { SegmentWriter } from '../../segment/writer.ts';
 
-const PAGE_WORK = 16;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { writtenPage: 16, readPage: 1, readByte: 1 / 32 };
 
 /** `journal` has pages from its first position on. Returns what to commit. */
 export async function writeJournalSegment(
@@ -34,7 +35,7 @@ export async function writeJournalSegment(
       const header = readFrameHeader(memory.view, 0);
       if (!chunker.fits(header)) await chunker.writeBefore(header);
       chunker.add(memory.bytes, memory.view, 0, header);
-      await slicer.spend(PAGE_WORK);
+      await slicer.spend(WORK.writtenPage);
     }
     await chunker.write();
     const runs = [writer.endRun()];
@@ -52,7 +53,7 @@ async function entriesOf({ firstPosition, pages }: FeedJournal, streamId: number
   let position = firstPosition;
   const reading = visit(
     pages,
-    ({ bytes }) => 1 + bytes.length / 32,
+    ({ bytes }) => WORK.readPage + WORK.readByte * bytes.length,
     ({ nextPosition, bytes }) => {
       position += readEntries(bytes, entries);
       if (position === nextPosition) return;

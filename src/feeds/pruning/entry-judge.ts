@@ -39,8 +39,8 @@ export interface Entry {
 
 const STREAMS_AT_ONCE = 256;
 const SOME_RUNS: FindLimits = { maxRuns: 8, maxBytes: Number.MAX_SAFE_INTEGER };
-const QUESTION_WORK = 8;
-const READ_WORK = 128;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { groupedEntry: 0.25, judgedEntry: 0.5, question: 8, chunk: 128, byte: 1 / 256 };
 
 /** Adds the entries of the pages as they are stored, without the gaps. */
 export function addEntries(pages: RecordBatch, entries: Entry[]): void {
@@ -59,7 +59,7 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
     const known = byStream.get(entry.streamId);
     if (known === undefined) byStream.set(entry.streamId, [entry]);
     else known.push(entry);
-    const pause = judging.spend(0.25);
+    const pause = judging.spend(WORK.groupedEntry);
     if (pause !== undefined) await pause;
   }
   const streams = [...byStream.values()];
@@ -67,7 +67,7 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
     const asked = streams.slice(from, from + STREAMS_AT_ONCE);
     const questions = asked.map(([{ streamId, firstOffset }]) => ({ streamId, fromOffset: firstOffset }));
     const answers = await judging.coordinator.findManyRuns(questions, SOME_RUNS);
-    await judging.spend(QUESTION_WORK * asked.length);
+    await judging.spend(WORK.question * asked.length);
     await sideBySide([...asked.entries()], async ([at, own]) => {
       const answer = required(answers[at], 'each question has an answer');
       if (answer === 'unchanged') return;
@@ -75,7 +75,7 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
       for (const entry of own) {
         entry.isDead = !(await records.mayHave(entry));
         entry.lost = Math.max(0, Math.min(entry.count, records.logStart - entry.firstOffset));
-        await judging.spend(0.5);
+        await judging.spend(WORK.judgedEntry);
       }
       await keepExpiries(judging, own);
     });
@@ -87,7 +87,7 @@ async function keepExpiries({ coordinator, spend }: Judging, entries: readonly E
   const emptied = entries.filter(({ isDead, lost, count }) => isDead && lost < count);
   if (emptied[0] === undefined) return;
   const { offsets } = await readExpiries(coordinator, emptied[0].streamId);
-  await spend(QUESTION_WORK);
+  await spend(WORK.question);
   for (const entry of emptied) {
     entry.isDead = !offsets.some((offset) => offset >= entry.firstOffset && offset < entry.firstOffset + entry.count);
   }
@@ -101,7 +101,7 @@ export async function chunkFrom(
 ): Promise<RecordBatch | 'none' | 'unreadable'> {
   try {
     for await (const batch of segments.scan(run, from, { readBytes: 2 * CHUNK_RAW_BYTES_TARGET })) {
-      await spend(READ_WORK + batch.frameBytes / 256);
+      await spend(WORK.chunk + WORK.byte * batch.frameBytes);
       return batch;
     }
     return 'none';
@@ -153,7 +153,7 @@ class StoredRecords {
       if (run === undefined) {
         this.#found = await unlessGone(this.#judging.coordinator.findRuns(streamId, offset, SOME_RUNS), undefined);
         this.#span = undefined;
-        await this.#judging.spend(QUESTION_WORK);
+        await this.#judging.spend(WORK.question);
         continue;
       }
       if (run.epoch <= epoch && run.records === run.nextOffset - run.firstOffset) return true;

@@ -22,6 +22,8 @@ const SAMPLE = { places: 32, entriesEach: 8 };
 /** About 10 MiB of heap. A stream is looked up once for all of its entries among so many. */
 const ENTRIES_AT_ONCE = 65_536;
 const ENTRY_BYTES_MIN = 4;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { question: 8, run: 2, batch: 64, byte: 1 / 32 };
 
 /** In the order of positions. An object that holds more than `maxBytes` of the index stands alone. */
 export async function indexParts(
@@ -47,7 +49,7 @@ export async function indexParts(
       part.runs.push(run);
       part.bytes += run.byteLength;
     }
-    await spend(8 + 2 * runs.length);
+    await spend(WORK.question + WORK.run * runs.length);
     from = runs[PAGE_RUNS - 1]?.endOffset;
   }
   return parts;
@@ -122,7 +124,8 @@ export async function findDeadEntries(judging: Judging, runs: readonly FoundRun[
       }
       if (verdicts !== undefined) dead.set(runName(run), verdicts);
     }
-    [waiting, entries] = [[], []];
+    waiting = [];
+    entries = [];
   };
   for (const run of runs.filter(({ records }) => records > 0)) {
     let ordinal = 0;
@@ -131,7 +134,7 @@ export async function findDeadEntries(judging: Judging, runs: readonly FoundRun[
       addEntries(pages, entries);
       waiting.push({ run, ordinal, from, to: entries.length });
       ordinal += entries.length - from;
-      await judging.spend(64 + pages.frameBytes / 32);
+      await judging.spend(WORK.batch + WORK.byte * pages.frameBytes);
       if (entries.length >= ENTRIES_AT_ONCE) await judge();
     }
   }

@@ -18,6 +18,8 @@ import { findDeadEntries, type IndexPart, indexParts, sampleIndex } from './inde
 
 /** What an interruption wastes, unless one object holds more of an index. */
 const PART_BYTES: number = 4 * MIB;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { attempt: 8 };
 
 export class IndexPruner implements Pruner {
   readonly #parts: PrunerHost;
@@ -124,7 +126,7 @@ class Pass {
   /** A failure costs only its own feed or part. */
   async #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
     try {
-      await this.#spend(8);
+      await this.#spend(WORK.attempt);
       return await unlessAborted(this.#pruning.signal, work);
     } catch (error) {
       this.#round.planned += 1;

@@ -14,7 +14,7 @@ import { indexNameOf } from '../../record/feed-definition.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import { interruptAtEnd } from '../../stream/stream-reader.ts';
 import type { FeedIndex, IndexWatch } from '../index/feed-index.ts';
-import { FeedWindow } from '../skip-removed/feed-window.ts';
+import { SkippingWindow } from '../skip-removed/skipping-window.ts';
 import { HeldRecords } from './held-records.ts';
 import { MissedRecords, type ToldFeed } from '../skip-removed/missed-records.ts';
 import type { FeedReadOptions } from '../read-options.ts';
@@ -43,11 +43,15 @@ export interface ReadFeed extends ToldFeed {
 }
 
 /** Each window that it yields is a batch, which the reader must take before it asks for the next. */
-export function readFeed(context: StreamContext, feed: ReadFeed, options: FeedReadOptions): BatchIterator<FeedWindow> {
+export function readFeed(
+  context: StreamContext,
+  feed: ReadFeed,
+  options: FeedReadOptions,
+): BatchIterator<SkippingWindow> {
   const { from = 'first', to = Infinity, limit = Infinity, follow = false, onCaughtUp, signal } = options;
   const missed = MissedRecords.of(context, feed, options);
   const settings = { from, to, limit, follow, onCaughtUp, signal, filter: ReadFilter.of(options) };
-  const read = (halt: Halt): Steps<FeedWindow> =>
+  const read = (halt: Halt): Steps<SkippingWindow> =>
     stepsOf(new FeedCursor(context, feed, settings, halt, missed).batches());
   // The cursor applies the limit, because a batch may end early.
   return new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal);
@@ -85,7 +89,7 @@ class FeedCursor {
     this.#size = new WindowSize(settings.limit);
   }
 
-  async *batches(): AsyncGenerator<FeedWindow> {
+  async *batches(): AsyncGenerator<SkippingWindow> {
     const { from, to, follow, signal } = this.#settings;
     const forget = follow ? interruptAtEnd(this.#context.closing, signal, this.#halt) : undefined;
     try {
@@ -109,7 +113,7 @@ class FeedCursor {
   }
 
   /** It releases the window in no `finally`: a reading that was interrupted still hands out the rest of its batch. */
-  async *#serveWindow(feedEnd: number): AsyncGenerator<FeedWindow, void> {
+  async *#serveWindow(feedEnd: number): AsyncGenerator<SkippingWindow, void> {
     const { loopShare } = this.#context;
     const window = await this.#load(feedEnd);
     const { plan, held } = window;
@@ -137,7 +141,7 @@ class FeedCursor {
     if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;
   }
 
-  #givesUp({ plan, held }: FeedWindow): boolean {
+  #givesUp({ plan, held }: SkippingWindow): boolean {
     if (this.#settings.filter === undefined) return false;
     this.#passedBytes += held.passedBytes + SLOT_COST * plan.slots;
     this.#hasGivenUp = this.#feed.givesUp?.(this.#position, this.#passedBytes) === true;
@@ -161,17 +165,22 @@ class FeedCursor {
     throw outOfRange(indexNameOf(this.#feed.name), from, end);
   }
 
-  async #load(feedEnd: number): Promise<FeedWindow> {
+  async #load(feedEnd: number): Promise<SkippingWindow> {
     const context = this.#context;
     for (;;) {
       const limits = this.#size.limits(this.#left);
-      let window: FeedWindow | undefined;
+      let window: SkippingWindow | undefined;
       try {
         return await this.#persist(async () => {
           window = undefined;
           const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
           const entries = await plan.fill(this.#feed.index, this.#check);
-          window = new FeedWindow(context, plan, new HeldRecords(plan.slots, limits, this.#settings.filter), feedEnd);
+          window = new SkippingWindow(
+            context,
+            plan,
+            new HeldRecords(plan.slots, limits, this.#settings.filter),
+            feedEnd,
+          );
           await window.load(this.#feed.spill, this.#names, this.#check);
           const isLast = (): boolean => window?.satisfies(this.#left, this.#settings.to) === true;
           await this.#missed?.enter(new WindowLosses(plan, entries), this.#position, isLast);

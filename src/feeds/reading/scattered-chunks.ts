@@ -29,6 +29,8 @@ const UNDER_WAY_MAX = 32;
 const PIECE_CHUNKS_MAX = 32;
 /** Blocks of which this share is wanted at once are not worth a copy. */
 const DENSE_SHARE = 0.75;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { span: 1, take: 4, takenByte: 1 / 512, spillCall: 8, spilledByte: 1 / 256, row: 1 };
 
 interface SpillingSource {
   readonly segments: Fetcher;
@@ -67,9 +69,7 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 
   add(part: Part): void {
-    const parts = this.#objects.get(part.run.objectKey);
-    if (parts === undefined) this.#objects.set(part.run.objectKey, [part]);
-    else parts.push(part);
+    this.#objects.getOrInsert(part.run.objectKey, []).push(part);
     this.size += 1;
   }
 
@@ -113,7 +113,7 @@ export class ScatteredChunks<Part extends RunPart> {
       }
       const spans = (await this.#source.segments.index(run)).chunks(part);
       await inSlices(
-        visit(spans, 1, (span) => this.#wants({ part, span }) && pieces.push({ part, span })),
+        visit(spans, WORK.span, (span) => this.#wants({ part, span }) && pieces.push({ part, span })),
         this.#slicer,
       );
     }
@@ -130,9 +130,10 @@ export class ScatteredChunks<Part extends RunPart> {
       if (!this.#wants(piece)) return;
       this.#taker.check();
       const { part, span } = piece;
-      const [from, to] = [Math.max(part.from, span.firstOffset), Math.min(part.to, span.nextOffset)];
+      const from = Math.max(part.from, span.firstOffset);
+      const to = Math.min(part.to, span.nextOffset);
       if (!(await spill.readRows(part.run.objectKey, span, from, to, this.#taker.recordTaker(part)))) left.push(piece);
-      await this.#pause(8 + to - from);
+      await this.#pause(WORK.spillCall + WORK.row * (to - from));
     });
     return left;
   }
@@ -225,12 +226,12 @@ export class ScatteredChunks<Part extends RunPart> {
 
   /** Returns the work done. */
   #take({ part, span }: Piece<Part>, stored: Uint8Array): number {
-    let work = 4;
+    let work = WORK.take;
     for (const chunk of this.#source.segments.chunksIn(part.run, span, stored)) {
       const { header } = chunk;
       const end = header.firstOffset + header.offsetSpan;
       if (header.recordCount > 0 && this.#taker.wants(part, header.firstOffset, end)) this.#taker.take(part, chunk);
-      work += header.rawBytes / 512;
+      work += WORK.takenByte * header.rawBytes;
       if (end >= part.to) break;
     }
     return work;
@@ -243,7 +244,7 @@ export class ScatteredChunks<Part extends RunPart> {
     try {
       const chunks = [...segments.chunksIn(part.run, span, stored)].filter(({ header }) => header.recordCount > 0);
       spill.keepRows(part.run.objectKey, span, rowsOf(span, chunks, this.#taker.recordTaker(part)));
-      return chunks.reduce((work, { header }) => work + header.rawBytes / 256, 8);
+      return chunks.reduce((work, { header }) => work + WORK.spilledByte * header.rawBytes, WORK.spillCall);
     } catch (error) {
       // The corruption may lie behind the records that are wanted.
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return undefined;

@@ -147,14 +147,8 @@ export class StrandBuilder {
       slot += rows[row + 1] as number;
     }
     return this.#streamIds.map((streamId, at) => {
-      return new Strand(
-        at,
-        streamId,
-        this.#epochs[at] as number,
-        entries,
-        at === 0 ? 0 : (ends[at - 1] as number),
-        ends[at] as number,
-      );
+      const start = at === 0 ? 0 : (ends[at - 1] as number);
+      return new Strand(at, streamId, this.#epochs[at] as number, entries, start, ends[at] as number);
     });
   }
 }

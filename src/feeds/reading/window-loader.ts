@@ -26,6 +26,8 @@ const ANSWER_RUNS_MAX = 4_096;
 const PARTS_MAX: number = 2 ** 15;
 /** Of one stream, taken from memory without a pause. */
 const OFFSETS_AT_ONCE = 2_048;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { memtableVisit: 1, byte: 1 / 512 };
 
 type Corrupt = ReturnType<typeof segmentFramesCorrupt>;
 const MEMORY_CORRUPT: Corrupt = segmentFramesCorrupt({ name: 'the memtable', baseOffset: 0 });
@@ -106,11 +108,11 @@ export class WindowLoader implements ChunkTaker<Part> {
         if (first > from) from = strand.to = Math.min(first, to);
         if (from === to) break;
         const wanted = { strand, from, to: Math.min(to, from + OFFSETS_AT_ONCE) };
-        let work = 1;
+        let work = WORK.memtableVisit;
         this.check();
         tail.unflushed.visit(streamId, from, wanted.to, (view, at) => {
           const header = readFrameHeader(view, at);
-          work += header.frameBytes / 512;
+          work += WORK.byte * header.frameBytes;
           return this.#takeFrame(wanted, view, at, header, 0, MEMORY_CORRUPT);
         });
         from = strand.nextOffset(wanted.to);

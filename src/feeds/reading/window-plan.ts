@@ -10,6 +10,8 @@ import { type SlotEntries, type Strand, StrandBuilder } from './strand.ts';
 export const STRANDS_MAX: number = 2 ** 15;
 const USUAL_ENTRY_BYTES = 6;
 const PAGES_BYTES_MAX: number = 256 * KIB;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { entry: 0.25 };
 
 export class WindowPlan {
   strands: readonly Strand[] = [];
@@ -61,7 +63,7 @@ export class WindowPlan {
         this.#addPage(page, entries);
         if (this.#room() <= 0) return;
         bytes += page.bytes.length;
-        const pause = slicer.spend(entries.length / 4);
+        const pause = slicer.spend(WORK.entry * entries.length);
         if (pause !== undefined) await pause;
       }
       this.#loseTo(nextPosition);
@@ -89,15 +91,10 @@ export class WindowPlan {
       const passed = this.nextPosition - position;
       const count = entries.count(at) - passed;
       if (count <= 0) continue;
-      if (entries.streamId(at) === GAP) this.#loseTo(this.nextPosition + count);
-      else if (isGap(entries.streamId(at))) this.nextPosition += count;
-      else
-        this.#add(
-          entries.streamId(at),
-          entries.firstOffset(at) + passed,
-          Math.min(count, this.#room()),
-          entries.epoch(at),
-        );
+      const streamId = entries.streamId(at);
+      if (streamId === GAP) this.#loseTo(this.nextPosition + count);
+      else if (isGap(streamId)) this.nextPosition += count;
+      else this.#add(streamId, entries.firstOffset(at) + passed, Math.min(count, this.#room()), entries.epoch(at));
     }
   }
 

@@ -3,7 +3,7 @@
  * fast over many streams. They start small, for readers that stop early.
  */
 import { MIB } from '../../limits/limits.ts';
-import type { FeedWindow } from '../skip-removed/feed-window.ts';
+import type { SkippingWindow } from '../skip-removed/skipping-window.ts';
 import type { WindowLimits } from './held-records.ts';
 
 const SLOTS_FIRST = 256;
@@ -32,7 +32,7 @@ export class WindowSize {
   }
 
   /** The reader is done with the window, and has had `records` of it. */
-  passed({ plan, held, slot }: FeedWindow, records: number): void {
+  passed({ plan, held, slot }: SkippingWindow, records: number): void {
     if (plan.nextPosition < this.#failedBelow || (plan.isShort && slot === plan.slots)) return;
     this.#spacing = Math.max(1, records === 0 ? GROWTH * slot : slot / records);
     this.#bytes = Math.min(WINDOW_BYTES_MAX, GROWTH * this.#bytes);
@@ -41,7 +41,7 @@ export class WindowSize {
   }
 
   /** The window could not be loaded. Returns whether a smaller one may have the records in front of the cause. */
-  narrow({ plan }: FeedWindow): boolean {
+  narrow({ plan }: SkippingWindow): boolean {
     this.#failedBelow = plan.nextPosition;
     this.#slots = Math.max(1, plan.slots / 4);
     return plan.slots > 1;

@@ -123,7 +123,9 @@ export class MissedRecords {
   /** The gap behind the last record ends here. Returns whether there is one. */
   report(): boolean {
     if (this.#to === 0) return false;
-    const [from, to, gone] = [this.#from, this.#to, this.#removed];
+    const from = this.#from;
+    const to = this.#to;
+    const gone = this.#removed;
     this.#removed = undefined;
     this.#from = Infinity;
     this.#to = 0;
@@ -137,7 +139,9 @@ export class MissedRecords {
 
   /** Emits `overtaken` for the reported gaps that have had no event. */
   announce(): void {
-    const [gap, feed, reference] = [this.#unannounced, this.#feed, this.#reference];
+    const gap = this.#unannounced;
+    const feed = this.#feed;
+    const reference = this.#reference;
     this.#unannounced = undefined;
     if (gap === undefined || reference === undefined) return;
     this.#context.announcer.tell('overtaken', () => ({ stream: indexNameOf(feed), feed, reference, ...gap }));

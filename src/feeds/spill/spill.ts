@@ -216,12 +216,10 @@ export function blocksOf({ position, length }: ByteRange): number[] {
 }
 
 function objectOf(content: Content, objectKey: string): KeptObject {
-  let object = content.objects.get(objectKey);
-  if (object === undefined) {
-    content.objects.set(objectKey, (object = { spans: new Map(), blocks: new Map() }));
+  return content.objects.getOrInsertComputed(objectKey, () => {
     content.memoryBytes += 4 * ENTRY_BYTES;
-  }
-  return object;
+    return { spans: new Map(), blocks: new Map() };
+  });
 }
 
 function sumOf(lengths: Uint16Array, from: number, to: number): number {

@@ -31,7 +31,7 @@ export const FEED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'feed reader trusts a truncation that is not durable',
-    file: 'src/feeds/skip-removed/feed-window.ts',
+    file: 'src/feeds/skip-removed/skipping-window.ts',
     source: 'await this.#context.tail.whenTruncated?.(strands);',
     replacement: '',
     breaks: 'no reader sees a later position before an earlier one',

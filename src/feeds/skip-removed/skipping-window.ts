@@ -18,7 +18,7 @@ const BATCH_RECORDS_MAX = 2_048;
 const BATCH_BYTES_MAX: number = 4 * MIB;
 
 /** As a batch, it has the records that the last `prepare` found. */
-export class FeedWindow {
+export class SkippingWindow {
   readonly plan: WindowPlan;
   readonly held: HeldRecords;
   /** Records handed out of the batch. */
