@@ -1,4 +1,4 @@
-/** A feed, batch by batch. */
+/** The batches that `Feed.readBatches` yields, and the iterator that fills them from a reader's windows. */
 import { Reading } from '../read/reading.ts';
 import { isPromise, type Soon } from '../read/steps.ts';
 import { type BatchRecord, ListBatch } from '../record/list-batch.ts';
@@ -30,7 +30,10 @@ export class FeedBatches extends Reading<FeedBatch> {
   readonly #windows: Reading<SkippingWindow>;
   readonly #take: (window: SkippingWindow | undefined) => FeedBatch | undefined;
 
-  /** Taking a record reports the gap in front of it, so a batch has at most as many as are `wanted`. */
+  /**
+   * `wanted` limits the size of each batch. Taking a record from a window reports the gap in front of it, so records
+   * must not be taken before the caller wants them.
+   */
   constructor(windows: Reading<SkippingWindow>, wanted: () => number = () => Infinity) {
     super();
     this.#windows = windows;

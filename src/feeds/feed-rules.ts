@@ -1,4 +1,4 @@
-/** Which feeds a store may have. */
+/** Checks the name and the prefix of a feed, and the limits on the number of feeds. */
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
@@ -18,7 +18,7 @@ export function checkFeedName(name: unknown): asserts name is string {
   checkName(name, 'feed name', STREAM_NAME_BYTES_MAX - INDEX_NAME_PREFIX.length);
 }
 
-/** Whether `name` is `feed/<name>`, as events give it for a feed. That feed may be deleted by now. */
+/** Whether `name` has the form `feed/<name>`, by which events name a feed. The feed need not exist. */
 export function namesFeed(name: unknown): boolean {
   if (typeof name !== 'string' || !name.startsWith(INDEX_NAME_PREFIX)) return false;
   try {
@@ -39,7 +39,7 @@ export function prefixOf(options: FeedOptions): string | undefined {
   return prefix;
 }
 
-/** For a new feed, which would stay empty. One that exists keeps its prefix. */
+/** Refuses a prefix that ends in `*`, because the feed would stay empty. Only new feeds are checked. */
 export function refusePattern(prefix: string): void {
   if (!prefix.endsWith('*')) return;
   const [given, meant] = [prefix, prefix.replace(/\*+$/, '')].map((text) => JSON.stringify(text));
@@ -52,6 +52,10 @@ export function checkSamePrefix(feed: FeedDescription, prefix: string = feed.pre
   throw invalid(`feed ${name} has the prefix ${actual}, not ${given}: choose another name, or delete the feed first`);
 }
 
+/**
+ * Throws if the new feed would exceed the limit for the store or for one stream. A stream can be in seven feeds because
+ * the largest record leaves room for only seven pages in its slot of the ring.
+ */
 export function checkRoomForFeed(
   existing: readonly Pick<FeedDescription, 'prefix'>[],
   { name, prefix }: FeedDescription,

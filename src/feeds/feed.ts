@@ -1,4 +1,36 @@
-/** A feed as users hold it. */
+/**
+ * A feed shows the records of many streams in commit order, although segments group records by stream.
+ *
+ * The feed's *index* is a hidden stream whose offsets are the positions, so recovery, flushes, merges, backups and
+ * consumer offsets need no code for feeds. Each record of the index is a *page* of *entries*, stored at the page's last
+ * position. An entry maps consecutive positions to consecutive offsets of one stream, or marks a *gap* without records.
+ * Copying the records would make reads sequential, but would double the bytes written, and every removal would have to
+ * find the copy.
+ *
+ * Writing (`index/`): with a WAL, the lane's *tap* writes the pages into the same *block* (unit of the WAL) as their
+ * records. A background indexer would lag, and would need the commit order after flushes have discarded it. Without a
+ * WAL, offsets are unknown until the commit, so the coordinator adds the pages to the feed's *journal*, from which they
+ * later *move* into segments.
+ *
+ * A reader handles a *window* of many entries at once, to avoid a lookup and a request for each record:
+ * 1. It plans the window (`reading/`). The window's positions outside gaps are numbered from 0 as *slots*, which are
+ *    unrelated to the ring's slots. Entries with ascending offsets of one stream and epoch form a *strand*.
+ * 2. It loads each strand from the *memtable* (the unflushed records) and then from runs. Both hold *frames*, which are
+ *    batches of one stream's records. A *span* is one or more adjacent chunks of a run. Records that are fetched too
+ *    early wait in the *spill*, a temporary file (`spill/`).
+ * 3. It hands out the records by position, and skips those that were removed (`skip-removed/`).
+ *
+ * A position is *lost* if retention, a trim or the deletion of its stream has removed its record, and a reader that
+ * passes it is told that it has *missed* the record. The gaps of key compaction and truncation are *quiet*, except that
+ * an *expiry marker* in the coordinator lets consumers learn of an expired tombstone. Later, `pruning/` turns *dead*
+ * entries, which have no record left, into gaps.
+ *
+ * Invariants: positions never change, readers see only durable positions, and an entry matches a record only if the
+ * record's epoch is not higher than the entry's.
+ *
+ * A *standby* is a PostgreSQL server that replays the primary and may lag. An *outage* is a temporary failure to reach
+ * the coordinator or the objects. Long loops count their *work*, and pause to let the event loop run.
+ */
 import { inspect } from 'node:util';
 import { namingFeed } from '../errors/feed-names.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
@@ -19,9 +51,9 @@ import type { Spill } from './spill/spill.ts';
 type ServerRead = Pick<ReadFeed, 'givesUp' | 'reading'>;
 
 /**
- * The records of all streams whose names start with a prefix, in commit order; by `store.feed(name)`. Its methods
- * reject with `ERR_MILLRACE_CLOSED` once the store is closed, and with `ERR_MILLRACE_STREAM_NOT_FOUND` once the feed is
- * deleted.
+ * The records of all streams whose names start with a prefix, in commit order. `store.feed(name)` returns it. Its
+ * methods reject with `ERR_MILLRACE_CLOSED` once the store is closed, and with `ERR_MILLRACE_STREAM_NOT_FOUND` once the
+ * feed is deleted.
  */
 export class Feed {
   /** Unique among the store's feeds. */
@@ -49,7 +81,7 @@ export class Feed {
     this.#spill = spill;
   }
 
-  /** @internal The stream of its index, which also tracks its consumers. */
+  /** @internal The hidden stream that holds the feed's index and the positions of its consumers. */
   get target(): Stream {
     return this.#target;
   }
@@ -75,7 +107,10 @@ export class Feed {
     return new JsonFeed<T>(this, (options = {}, wanted) => new FeedBatches(this.#iterate(options), wanted));
   }
 
-  /** @internal As `readBatches`, for a reader that brings its own position, or a filter that may give up. */
+  /**
+   * @internal As `readBatches`, for the products. `consumer` names the reader in `overtaken` events although it starts
+   * at a position. `server` lets the HTTP server end a filtered read early, and continue a read of an earlier request.
+   */
   readBatchesFor(
     consumer: string | undefined,
     options: FeedReadOptions,
@@ -98,7 +133,7 @@ export class Feed {
       check: (): void => void this.#target.readParts(),
       fail: this.#fail,
       storedPosition: (reference: string) => this.queryOffset(reference),
-      // Storing the position of a record that was read then takes no lookup.
+      // Remember that these positions exist, so that `storeOffset` can accept them without asking the coordinator.
       reached: (nextPosition: number): void => {
         const { state } = this.#target.readParts();
         state.committedEnd = Math.max(state.committedEnd, nextPosition);
@@ -152,20 +187,23 @@ export class Feed {
     );
     const marked: ConsumerOffset[] = [];
     for (const one of all) {
-      // A consumer without an offset has missed nothing. One of `consume` may have its offset only in its state.
+      // A consumer without an offset has missed nothing. A `consume` consumer may keep its offset only in its own state
+      // stream, in which case the loop above has not checked it.
       const isOvertaken = one.offset >= 0 && (overtaken.get(one.offset) ?? (await this.wasRemoved(one.offset + 1)));
       marked.push(isOvertaken ? { ...one, overtaken: true } : one);
     }
     return marked;
   }
 
-  /** @internal Only a read tells the gaps that a consumer has missed from those of key compaction and truncation. */
+  /**
+   * @internal Whether `position` is lost. This takes a read, because nothing else tells lost positions from quiet gaps.
+   */
   async wasRemoved(position: number): Promise<boolean> {
     const reading = Array.fromAsync(this.read({ from: position, limit: 1, onTrimmed: 'error' }));
     return isMillraceError(await reading.catch((error: unknown) => error), 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE');
   }
 
-  /** Its definition, its end and the size of its index. */
+  /** Returns the feed's definition, its next position and the size of its index. */
   async info(): Promise<FeedInfo> {
     refuseOptions('info', arguments[0]);
     const nextPosition = await this.#index.end().catch(this.#fail);
@@ -177,7 +215,10 @@ export class Feed {
     throw namingFeed(error, [this.#target]);
   };
 
-  /** The first position from `from` on that has a record, or else `to`. A record that cannot be read counts as one. */
+  /**
+   * Returns the first position in [`from`, `to`) that has a record, or else `to`. If the read fails with a millrace
+   * error, the result is `from`, as if an unreadable record were there.
+   */
   async #firstRecord(from: number, to: number, skipped?: FeedReadOptions['skipped']): Promise<number> {
     const options = { from, to, limit: 1, ...(skipped && { skipped }) };
     try {

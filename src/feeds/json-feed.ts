@@ -20,7 +20,7 @@ export interface JsonFeedReadOptions extends FeedReadOptions {
 
 type ReadBatches = (options: FeedReadOptions | undefined, wanted: () => number) => AsyncIterableIterator<FeedBatch>;
 
-/** What it needs of a feed. */
+/** The members of `Feed` that `JsonFeed` uses. */
 interface JsonSource {
   readonly target: Stream;
   read(options?: FeedReadOptions): AsyncIterableIterator<FeedRecord>;

@@ -1,4 +1,8 @@
-/** The feeds of a store: declares, finds and deletes them, and keeps the WAL's tap in step. */
+/**
+ * Declares, finds and deletes the feeds of a store, and tells the lane's tap which feeds to write pages for. With a
+ * WAL, a feed is *unfinished* until the records that existed at its declaration are indexed. Users never see such a
+ * feed.
+ */
 import type { WritableStreamState } from '../append/frame-appender.ts';
 import { required } from '../base/assert.ts';
 import type { SpillPlace } from '../base/nameless-file.ts';
@@ -29,7 +33,7 @@ export class OpenFeeds {
   readonly #pagesAhead = new PagesAhead();
   readonly #handles = new WeakMap<Stream, Feed>();
   readonly #changes = new Turns();
-  /** By feed name, the end of its last declaration or deletion, while that is under way. */
+  /** For each feed name, the promise of the latest `open` or `delete` that is still running. */
   readonly #changing = new Map<string, Promise<unknown>>();
 
   constructor(context: StreamContext, streams: StoreStreams, wal: FeedWriter | undefined, spillPlace: SpillPlace) {
@@ -40,18 +44,21 @@ export class OpenFeeds {
     this.#spill = new Spill({ ...spillPlace, clock, timers, closing, freeBytes });
   }
 
-  /** Must end before the first append. It reads no segment, so that appends depend on none. */
+  /**
+   * Adds the stored feeds to the tap, and deletes unfinished ones. The store must await this before its first append.
+   * It reads no segment, so that an unreadable segment cannot prevent appends.
+   */
   async start(failed: (error: unknown) => void): Promise<void> {
     const lane = this.#wal?.lane;
     if (lane === undefined || lane.failure !== undefined) return;
     for (const feed of await this.#definitions()) {
       const { streamId } = feed;
-      // Memory first: what a flush takes from there meanwhile is in the coordinator's answer.
+      // Ask the memtable first. If a flush has emptied it, the coordinator's later answer includes those pages.
       const nextOffset =
         lane.memtable.durableNextOffset(streamId, Infinity) ??
         (await this.#context.coordinator.findRuns(streamId, 0, ONE_RUN)).nextOffset;
       const index = this.#streams.stateOf(streamId) ?? { streamId, nextOffset, epoch: 0, userBytes: 0 };
-      // If this fails, as on a full disk, the next opening or declaration tries again.
+      // If the deletion fails, as on a full disk, the next opening of the store or declaration of the feed retries it.
       if (feed.isUnfinished) await this.#remove(feed.name).catch(failed);
       else lane.feeds.add(feed, index, false);
     }
@@ -85,7 +92,10 @@ export class OpenFeeds {
     return this.#inTurn(name, () => this.#remove(name));
   }
 
-  /** As `OpenStreams.hand`, unless the stream is in a feed: two lanes have no common order. */
+  /**
+   * Hands a stream to a producer, as `OpenStreams.hand` does. It refuses a stream that is in a feed, because a producer
+   * has its own lane, and the appends of two lanes have no common order.
+   */
   async hand<Taken>(
     name: string,
     options: OpenStreamOptions,
@@ -111,7 +121,7 @@ export class OpenFeeds {
     );
   }
 
-  /** Calls that name the same feed take effect in their order. */
+  /** Runs `work` after the earlier calls for the same feed, so that they take effect in the order of the calls. */
   #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
     const result = this.#changing.get(name)?.then(work, work) ?? work();
     this.#changing.set(name, result);
@@ -170,7 +180,11 @@ export class OpenFeeds {
     }
   }
 
-  /** A feed stays in the tap until it is durably deleted, unless it is unfinished: nothing depends on that one. */
+  /**
+   * Deletes a feed, and returns whether a finished one existed. A finished feed stays in the tap until its deletion is
+   * durable, so that its index is complete if the deletion fails. An unfinished feed has no readers, and leaves at
+   * once.
+   */
   async #remove(name: string): Promise<boolean> {
     const index = await this.#streams.describe(indexNameOf(name));
     if (index === undefined) return false;

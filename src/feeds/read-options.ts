@@ -18,11 +18,11 @@ export interface FeedRecord extends StreamRecord {
 export type FeedReadFrom =
   /** The oldest record. */
   | 'first'
-  /** Behind the newest record: only what becomes durable once the first record is asked for. */
+  /** After the newest record: only what becomes durable once the first record is asked for. */
   | 'next'
   /** At this position, or at the next one that still has a record. */
   | number
-  /** Behind the position stored for this reference; at the oldest record when there is none. */
+  /** After the position stored for this reference; at the oldest record when there is none. */
   | {
       /** The name that the position was stored under. */
       readonly reference: string;
@@ -55,8 +55,8 @@ export interface FeedReadOptions extends FilterOptions {
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**
-   * Told of the positions of such records that were passed over, [from, to), before the record behind them is returned.
-   * What it throws ends the reading.
+   * Called with the positions [from, to) that were skipped because retention, a trim or a deletion had removed their
+   * records. The call comes before the next record is returned. What it throws ends the reading.
    */
   readonly skipped?: (from: number, to: number) => void;
 }
@@ -74,7 +74,9 @@ export const FEED_READ_OPTIONS: ReadonlySet<string> = new Set([
 ]);
 const FROM_NAMES: ReadonlySet<string> = new Set(['reference']);
 
-/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option; positions and references are judged by the feed. */
+/**
+ * Throws `ERR_MILLRACE_INVALID_ARGUMENT` for a bad option. The reader checks the position or reference in `from` later.
+ */
 export function checkFeedReadOptions(options: FeedReadOptions): void {
   checkOptionNames(options, FEED_READ_OPTIONS, 'feed.read');
   const { from = 'first' } = options as { readonly from?: unknown };

@@ -1,28 +1,15 @@
 /**
- * A chunk: records of one stream, or its tracking; the unit of compression, checksum and addressing. It describes
- * itself, so that runs can be read without the segment's footer. See `docs/internals/formats/segment.md`.
+ * The header of a chunk, which is the unit of compression, of checksums and of reads. The header describes the chunk
+ * fully, so that a run can be read without the segment's footer. `docs/internals/formats/segment.md` explains each
+ * field.
  *
- * ```
- *   0 checksum u64        xxh64 of bytes [8, end of the chunk), padding included, XOR the hash of the object key
- *   8 magic u32           "MRCK"
- *  12 version u16         1; 2 where a record has headers; 3 where the body is packed
- *  14 type u8, codec u8
- *  16 flags u32
- *  20 stream id u32
- *  24 first offset u64    of the stream; relative: counted from the first offset of the run
- *  32 frame base i64      added to the offsets inside the frames; relative: and so is the run's first offset
- *  40 record count u32
- *  44 offset span u32     offsets covered: record count, or more when some have no record; 0 for tracking
- *  48 first timestamp i64 smallest; 0 without records
- *  56 last timestamp i64  largest; 0 without records
- *  64 epoch u32           highest of its frames
- *  68 user bytes u32      keys, values and headers
- *  72 raw bytes u32       the body uncompressed
- *  76 stored bytes u32    the body as it follows here
- *  80 trailer bytes u32   never compressed
- *  84 reserved u32        0
- *  88 body, trailer, zeros up to a multiple of 8
- * ```
+ * Because scans skip the segment's header and footer, an intact chunk from another object could pass as valid. So a
+ * chunk's checksum is the xxh64 of its bytes XOR the hash of the object key, which is never reused. A merge can then
+ * bind a chunk to its new object by changing eight bytes. These designs were rejected:
+ * - Seeding the hash with the key, or storing the key's hash in the chunk, would make merges hash everything again.
+ * - Including the store id would make a restore, which assigns a new id, change every chunk.
+ * - A checksum for each run would fail only after records have been delivered.
+ * - Reading the header or the footer first would add a request for each object.
  */
 import { alignUp, readInt64, readUint64, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { CHUNK_VERSIONS } from '../base/format-versions.ts';
@@ -36,7 +23,7 @@ import {
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 
 export const CHUNK_MAGIC = 0x4b43524d;
-/** The newest. */
+/** The newest version of a chunk that this code reads. */
 export const CHUNK_VERSION: number = CHUNK_VERSIONS.packed;
 export const CHUNK_HEADER_BYTES = 88;
 /** Chunks begin at multiples of this, so that the frames of an uncompressed body are aligned in the file. */
@@ -55,7 +42,6 @@ export const CHUNK_TYPE = {
 } as const;
 export type ChunkType = (typeof CHUNK_TYPE)[keyof typeof CHUNK_TYPE];
 
-/** Chunk flags. */
 export const CHUNK_FLAG = {
   /** Offsets count from the first offset of the run, which only the coordinator knows. */
   relative: 1,
@@ -85,7 +71,11 @@ export const CHUNK_FIELD = {
   reserved: 84,
 } as const;
 
-/** What a header says about its chunk, apart from checksum, magic and version. */
+/**
+ * The fields of a chunk's header, apart from checksum, magic and version. Readers add `frameBase` to the offsets in the
+ * frames. `offsetSpan` counts the covered offsets. `rawBytes` and `storedBytes` measure the body before and after
+ * compression.
+ */
 export interface ChunkHeader {
   readonly type: number;
   readonly codec: number;
@@ -134,7 +124,7 @@ export function writeChunkHeader(view: DataView, at: number, header: ChunkHeader
   view.setUint32(at + CHUNK_FIELD.reserved, header.reserved, true);
 }
 
-/** Reads a header without judging it. */
+/** Reads a header without validating it. */
 export function readChunkHeader(view: DataView, at: number): ChunkHeader {
   return {
     type: view.getUint8(at + CHUNK_FIELD.type),
@@ -161,15 +151,17 @@ export function chunkBytes(storedBytes: number, trailerBytes: number): number {
   return alignUp(CHUNK_HEADER_BYTES + storedBytes + trailerBytes, CHUNK_ALIGNMENT);
 }
 
-/** Stored bytes that serve tracking: all of a tracking chunk, the trailer of a records chunk. */
+/**
+ * Returns the stored bytes that count as tracking: the whole of a tracking chunk, or the trailer of a chunk of records.
+ */
 export function trackingBytesOf(header: ChunkHeader): number {
   if (header.type === CHUNK_TYPE.records) return header.trailerBytes;
   return chunkBytes(header.storedBytes, header.trailerBytes);
 }
 
 /**
- * What is wrong with a header whose chunk has `room` bytes at most; `undefined` when its lengths can be believed and
- * its fields do not contradict each other.
+ * Describes what is wrong with the header of a chunk that may take at most `room` bytes. Returns `undefined` if the
+ * lengths are within bounds and the fields do not contradict each other.
  */
 export function chunkProblem(header: ChunkHeader, room: number): string | undefined {
   return lengthProblem(header, room) ?? contentProblem(header);

@@ -1,4 +1,4 @@
-/** Reads one chunk that lies in memory. Nothing is believed before its lengths and its checksum were checked. */
+/** Reads one chunk from memory. It checks the chunk's lengths and checksum before it decodes the body. */
 import { messageOf } from '../base/any-error.ts';
 import { viewOf } from '../base/bytes.ts';
 import {
@@ -28,12 +28,12 @@ import {
 import { segmentCorrupt, segmentTooNew } from './errors.ts';
 import { objectKeyHash } from './format.ts';
 
-/** Where a chunk lies, and what its run adds to it. */
+/** Where a chunk is stored, and the base of its run. */
 export interface ChunkPlace {
   readonly objectKey: string;
-  /** Hash of the object key, which the checksum has in it. Default that of `objectKey`. */
+  /** The hash of the object key, which is part of the chunk's checksum. By default it is computed from `objectKey`. */
   readonly keyHash?: bigint;
-  /** Of the chunk in the segment. */
+  /** The chunk's byte position in the segment. */
   readonly position: number;
   /** First offset that the coordinator assigned to a relative run. Default 0. */
   readonly base?: number;
@@ -47,7 +47,7 @@ export interface StoredChunk {
   readonly header: ChunkHeader;
   /** The whole chunk, header and padding included. */
   readonly bytes: Uint8Array;
-  /** Of the content alone, without the hash of the object key: a merge that moves the chunk adds another. */
+  /** The checksum without the hash of the object key. A merge combines it with the hash of the new object's key. */
   readonly contentChecksum: bigint;
 }
 
@@ -85,7 +85,7 @@ export function checkedChunkHeader(bytes: Uint8Array, at: number, room: number, 
   return header;
 }
 
-/** Checks `bytes`, a whole chunk with a checked header, against its checksum. */
+/** Verifies the checksum of `bytes`, which is a whole chunk whose `header` has passed `checkedChunkHeader`. */
 export function verifiedChunk(bytes: Uint8Array, header: ChunkHeader, place: ChunkPlace): StoredChunk {
   const { objectKey, position, keyHash = objectKeyHash(objectKey) } = place;
   const checksum = viewOf(bytes).getBigUint64(CHUNK_FIELD.checksum, true);
@@ -98,7 +98,7 @@ export function verifiedChunk(bytes: Uint8Array, header: ChunkHeader, place: Chu
   return { objectKey, position, header: resolved(header, place), bytes, contentChecksum };
 }
 
-/** Reads and verifies the chunk at `at` in `bytes`; what follows it there does not matter. */
+/** Reads and verifies the chunk at `at` in `bytes`, and ignores the bytes after it. */
 export function readStoredChunk(bytes: Uint8Array, at: number, place: ChunkPlace): StoredChunk {
   const header = checkedChunkHeader(bytes, at, bytes.length - at, place);
   const end = at + chunkBytes(header.storedBytes, header.trailerBytes);
@@ -106,19 +106,26 @@ export function readStoredChunk(bytes: Uint8Array, at: number, place: ChunkPlace
 }
 
 /**
- * The body of a verified chunk, uncompressed: a view of the chunk where it is stored uncompressed, else in `target`
- * where that is given and large enough, else in new memory. A caller that keeps no body reuses a target.
+ * Returns the uncompressed body of a verified chunk. If the body is stored uncompressed, the result is a view of the
+ * chunk. Otherwise it lies in `target` if that is large enough, or else in new memory. A caller that does not keep
+ * bodies can pass the same `target` each time.
  */
 export function chunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Array {
   return restored(chunk, (codec, stored, rawBytes) => decompress(codec, stored, rawBytes, target));
 }
 
-/** The same, but never a view: for a chunk whose memory is shared or used again. */
+/**
+ * As `chunkBody`, but the result is never a view of the chunk. Use it if the chunk's memory is shared or will be
+ * reused.
+ */
 export function ownChunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Array {
   return copyOut(restored(chunk, decompressForNow), target);
 }
 
-/** The same, only as far as it is reached: a view that is valid until this thread decodes another chunk. */
+/**
+ * As `chunkBody`, but the body is decompressed only as far as the caller asks with `reach`. The bytes are valid until
+ * this thread decodes another chunk.
+ */
 export function lazyChunkBody(chunk: StoredChunk): LazyBytes {
   const body = restored(chunk, decompressLazily);
   return {
@@ -133,7 +140,7 @@ export function lazyChunkBody(chunk: StoredChunk): LazyBytes {
   };
 }
 
-/** Hands the body of a verified chunk, as it is stored, to `decode`, and says of which chunk its errors are. */
+/** Calls `decode` with the stored body of a verified chunk, and reports its errors as corruption of that chunk. */
 export function restored<T>(chunk: StoredChunk, decode: (codec: Codec, stored: Uint8Array, rawBytes: number) => T): T {
   const { codec, storedBytes, rawBytes } = chunk.header;
   const stored = chunk.bytes.subarray(CHUNK_HEADER_BYTES, CHUNK_HEADER_BYTES + storedBytes);
@@ -149,13 +156,15 @@ function bodyCorrupt(chunk: StoredChunk, error: unknown): Error {
   return asOutOfMemory(error) ?? segmentCorrupt(chunk.objectKey, chunk.position, why, error);
 }
 
-/** The trailer of a verified chunk: a view. */
+/** Returns the trailer of a verified chunk, as a view of the chunk's memory. */
 export function chunkTrailer(chunk: StoredChunk): Uint8Array {
   const from = CHUNK_HEADER_BYTES + chunk.header.storedBytes;
   return chunk.bytes.subarray(from, from + chunk.header.trailerBytes);
 }
 
-/** Tracking wherever the chunk's type keeps it; empty when it carries none. */
+/**
+ * Returns the chunk's tracking, which may be empty: the trailer of a chunk of records, or the body of a tracking chunk.
+ */
 export function chunkTracking(chunk: StoredChunk): Uint8Array {
   return chunk.header.type === CHUNK_TYPE.records ? chunkTrailer(chunk) : chunkBody(chunk);
 }

@@ -1,6 +1,6 @@
 /**
- * Streams the chunks of a byte range. It needs no footer: a coordinate from the coordinator is enough. Memory is two
- * reads and the chunk at hand.
+ * Streams the chunks in a byte range of a segment. It needs no footer, because the coordinator knows each run's range.
+ * It holds only two reads and the current chunk in memory.
  */
 import { assert } from '../base/assert.ts';
 import { alignUp } from '../base/bytes.ts';
@@ -12,10 +12,13 @@ import { segmentCorrupt } from './errors.ts';
 import { objectKeyHash } from './format.ts';
 import { readRange, type SegmentSource } from './source.ts';
 
-/** Bytes of one read. While its chunks are consumed, the next one is under way. */
+/** The default size of one read. While the caller consumes its chunks, the next read is under way. */
 export const STREAM_READ_BYTES: number = 1024 * 1024;
 
-/** Memory for a run shorter than a read comes in multiples of this: thousands of small stores would fill the heap. */
+/**
+ * A range shorter than one read gets a buffer of its own size, rounded up to a multiple of this. With buffers of the
+ * full size, thousands of small stores in one process would use up the memory.
+ */
 const SMALL_READ_BYTES: number = 32 * 1024;
 
 const NOTHING = new Uint8Array(0);
@@ -23,15 +26,20 @@ const NOTHING = new Uint8Array(0);
 /** Which chunks to stream. */
 export interface ChunkRange {
   readonly objectKey: string;
-  /** Hash of the object key, which the checksums have in them. Default that of `objectKey`. */
+  /** The hash of the object key, which is part of each chunk's checksum. By default it is computed from `objectKey`. */
   readonly keyHash?: bigint;
-  /** Of the first chunk. */
+  /** The byte position of the first chunk in the segment. */
   readonly position: number;
   /** Bytes of all chunks. */
   readonly length: number;
-  /** The run's stream. With it every chunk must be of that stream and go on where the last one ended. */
+  /**
+   * If this is given, every chunk must belong to this stream, and begin at the offset where the previous chunk ended.
+   */
   readonly streamId?: number;
-  /** With `streamId`: where the first chunk begins, and the last one ends. Intact chunks of other runs do not pass. */
+  /**
+   * The offsets at which the first chunk must begin and the last must end, so that intact chunks of another run are
+   * refused. They are checked only if `streamId` is given.
+   */
   readonly firstOffset?: number;
   readonly nextOffset?: number;
   /** First offset that the coordinator assigned to a relative run. Default 0. */
@@ -39,16 +47,17 @@ export interface ChunkRange {
   /** Bytes of one read, a multiple of 8. */
   readonly readBytes?: number;
   /**
-   * Where reads get their memory and give it back: chunks are then valid until the next one is asked for. Without it
-   * they stay valid. The source must not keep what it returns.
+   * A pool from which reads borrow their buffers. With it, a chunk is valid only until the next one is asked for, and
+   * the source must not keep the buffers that it returns. Without it, chunks stay valid.
    */
   readonly memory?: SpareMemory | undefined;
   /**
-   * Where chunks that span reads are put together: they are then valid until the next one is asked for. Default: memory
-   * of this range's own, where `memory` is given, and new memory for each, where it is not.
+   * A pool of buffers for joining a chunk that spans two or more reads. Such a chunk is then valid only until the next
+   * one is asked for. By default the range uses a private pool if `memory` is given, and otherwise new memory for each
+   * chunk.
    */
   readonly joined?: SpareMemory;
-  /** With `memory`: a chunk that is stored uncompressed, whose body is a view, stays valid all the same. */
+  /** Keeps uncompressed chunks valid even with `memory`, for callers that hand out views of such a chunk's body. */
   readonly keepsUncompressed?: boolean;
 }
 
@@ -65,7 +74,7 @@ export async function* streamChunks(source: SegmentSource, range: ChunkRange): A
   }
 }
 
-/** The same for a range that is in memory. */
+/** As `streamChunks`, for a range that is already in `bytes`. */
 export function* chunksIn(bytes: Uint8Array, range: RunChunks): Generator<StoredChunk> {
   const { objectKey, keyHash, base } = range;
   for (let at = 0, nextOffset = range.firstOffset; at < bytes.length;) {
@@ -76,7 +85,10 @@ export function* chunksIn(bytes: Uint8Array, range: RunChunks): Generator<Stored
   }
 }
 
-/** A reader must never see a record of another run. Returns the offset at which the next chunk must begin. */
+/**
+ * Throws unless the chunk continues the expected run, so that a reader never sees another run's records. Returns the
+ * offset at which the next chunk must begin.
+ */
 function checkOrder(range: ChunkRange, { header, position, bytes }: StoredChunk, expected: number | undefined): number {
   const end = header.firstOffset + header.offsetSpan;
   const isLast = position + bytes.length === range.position + range.length;
@@ -93,7 +105,7 @@ function checkOrder(range: ChunkRange, { header, position, bytes }: StoredChunk,
   return end;
 }
 
-/** Cuts chunks out of consecutive reads; only a chunk that spans reads is copied. */
+/** Splits consecutive reads into chunks. Only a chunk that spans reads is copied. */
 class ChunkCursor {
   readonly #range: ChunkRange;
   readonly #reads: ReadAhead;
@@ -102,10 +114,10 @@ class ChunkCursor {
   #position: number;
   #current: Uint8Array = NOTHING;
   #at = 0;
-  /** Memory of chunks that have to be put together, and where it comes from. */
+  /** The buffer of the last chunk that was joined from several reads. It is borrowed from `#spare`. */
   #joined: Uint8Array | undefined;
   readonly #spare: SpareMemory | undefined;
-  /** A view of what is current was handed out for good. */
+  /** Whether the caller may keep a view of `#current`, which must then not go back to the pool. */
   #currentIsKept = false;
 
   constructor(source: SegmentSource, range: ChunkRange) {
@@ -140,7 +152,7 @@ class ChunkCursor {
     return this.#keep(verifiedChunk(bytes, header, place));
   }
 
-  /** The next `length` bytes in one piece; the range holds as many. */
+  /** Returns the next `length` bytes as one array. The caller has checked that the range has that many left. */
   async #take(length: number): Promise<Uint8Array> {
     if (this.#current.length - this.#at >= length) {
       this.#position += length;
@@ -152,7 +164,7 @@ class ChunkCursor {
     return joined;
   }
 
-  /** Fills `target` from `filled` on with what comes next. */
+  /** Fills `target`, from index `filled` on, with the next bytes of the range. */
   async #fill(target: Uint8Array, filled: number): Promise<void> {
     this.#position += target.length - filled;
     for (let at = filled; at < target.length;) {
@@ -171,7 +183,7 @@ class ChunkCursor {
     return this.#joined;
   }
 
-  /** Notes what must not be used again. */
+  /** With `keepsUncompressed`, makes sure that the buffer of an uncompressed chunk never goes back to its pool. */
   #keep(chunk: StoredChunk): StoredChunk {
     if (this.#range.keepsUncompressed !== true || chunk.header.codec !== CODEC.none) return chunk;
     const { buffer } = chunk.bytes;
@@ -188,7 +200,7 @@ class ChunkCursor {
   }
 
   async #advance(): Promise<void> {
-    // Before the next one arrives, so that the one after that is read into its memory.
+    // Give the buffer back first, so that the read ahead that `next` starts can reuse it.
     this.#recycleCurrent();
     this.#current = await this.#reads.next();
   }
@@ -204,7 +216,7 @@ class ReadAhead {
   readonly #objectKey: string;
   readonly #readBytes: number;
   readonly #memory: SpareMemory | undefined;
-  /** What new memory is good for later, in bytes. */
+  /** The size with which a new buffer is allocated, so that later reads can reuse it. */
   readonly #capacity: number;
   readonly #end: number;
   #position: number;
@@ -239,7 +251,7 @@ class ReadAhead {
     const into = this.#memory?.buffer(length, this.#capacity);
     const read = readRange(this.#source, this.#objectKey, this.#position, length, into);
     this.#position += length;
-    // A consumer that stops early never looks at the last read: its failure must not end the process.
+    // A caller that stops early never awaits the read ahead, whose failure must not become an unhandled rejection.
     read.catch(() => undefined);
     return read;
   }

@@ -1,6 +1,6 @@
 /**
- * Copies a segment, holding every byte against its checksums on the way, so that corruption is never copied. The copy
- * may be given to another store: chunks carry no store id, only the header and the footer do.
+ * Copies a segment and verifies its checksums on the way, so that corruption is never copied. The copy can be assigned
+ * to another store, which changes only the header and the footer, because chunks carry no store id.
  */
 import { viewOf } from '../base/bytes.ts';
 import { xxh64 } from '../codec/checksum.ts';
@@ -26,14 +26,14 @@ import { readRange, type SegmentSource } from './source.ts';
 /** A copy that is complete and durable. */
 export interface CopiedSegment {
   readonly bytes: number;
-  /** Of its footer: another one than the original's where the store id differs. */
+  /** The checksum of the copy's footer. It differs from the original's if the store id does. */
   readonly checksum: bigint;
 }
 
 /**
- * Copies the segment to `sink` and commits it; `storeId` says whose the copy is, by default the original's.
- * Throws `ERR_MILLRACE_SEGMENT_CORRUPT`, `ERR_MILLRACE_FOREIGN_FILE`, and what source and sink throw; the sink is
- * aborted then.
+ * Copies the segment to `sink` and commits it. The copy gets `storeId`, or by default the original's store id. Throws
+ * `ERR_MILLRACE_SEGMENT_CORRUPT`, `ERR_MILLRACE_FOREIGN_FILE`, or an error of the source or the sink, after it has
+ * aborted the sink.
  */
 export async function copySegment(
   source: SegmentSource,
@@ -53,7 +53,10 @@ export async function copySegment(
   }
 }
 
-/** Whether a segment, whose footer is at `position`, was copied from the one with that store id and checksum. */
+/**
+ * Whether the segment in `source` is a copy of the original with the given store id and checksum. `position` is where
+ * the footer begins.
+ */
 export async function isCopyOf(
   source: SegmentSource,
   position: number,
@@ -63,7 +66,7 @@ export async function isCopyOf(
   return checksumOf(ownFooter(end, storeId)) === checksum;
 }
 
-/** A small segment takes one request in all. */
+/** Reads a small segment into memory whole, so that copying it takes only one request. */
 async function heldIfSmall(source: SegmentSource, { objectKey }: ExpectedSegment): Promise<SegmentSource> {
   const { size } = source;
   if (size > STREAM_READ_BYTES) return source;
@@ -86,7 +89,7 @@ async function copyContent(
   const { position, checksum } = reader.footer;
   await output.putAll(new Uint8Array(position - output.position));
   const end = await readRange(source, objectKey, position, source.size - position);
-  // These are not the bytes that the reader has checked.
+  // The footer was just read a second time, so the reader's checks do not cover these bytes. Check them again.
   parseTail(end, source.size, objectKey);
   if (checksumOf(end) !== checksum || storedChecksum(end) !== checksum)
     throw segmentCorrupt(objectKey, position, 'the footer differs between two reads');
@@ -95,7 +98,7 @@ async function copyContent(
   return storedChecksum(footer);
 }
 
-/** `end`: footer and tail. */
+/** Computes the footer's checksum. `end` holds the footer and the tail. */
 function checksumOf(end: Uint8Array): bigint {
   return xxh64(end.subarray(0, end.length - TAIL_BYTES + TAIL_CHECKED_TO));
 }
@@ -111,7 +114,7 @@ function ownHeader(original: Uint8Array, storeId: Uint8Array): Uint8Array {
   return header;
 }
 
-/** `original`: footer and tail. */
+/** Returns a copy of `original`, which holds the footer and the tail, with `storeId` and a new checksum. */
 function ownFooter(original: Uint8Array, storeId: Uint8Array): Uint8Array {
   const end = new Uint8Array(original);
   const tail = end.length - TAIL_BYTES;

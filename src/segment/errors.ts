@@ -1,4 +1,4 @@
-/** The coded errors of segments. Each names the object, the byte, what was expected there and what to do. */
+/** The errors of segments. Each message names the object, what is wrong with it, and what the user can do. */
 import { ADVICE } from '../errors/advice.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 
@@ -23,7 +23,7 @@ export function foreignSegment(objectKey: string, expected: Uint8Array, found: U
   );
 }
 
-/** Written by a later version, whose layout this one cannot know. */
+/** A later release wrote the segment, in a format that this release cannot read. */
 export function segmentTooNew(objectKey: string, position: number, version: number, known: number): MillraceError {
   return new MillraceError(
     'ERR_MILLRACE_FORMAT_TOO_NEW',

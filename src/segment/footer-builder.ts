@@ -1,4 +1,7 @@
-/** Collects a segment's run table and chunk index in the bytes they will have in the footer: no object per chunk. */
+/**
+ * Collects a segment's run table and chunk index directly in their stored form, to avoid a JavaScript object for each
+ * chunk.
+ */
 import { assert } from '../base/assert.ts';
 import { viewOf, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { SEGMENT_CHUNKS_MAX, SEGMENT_RUNS_MAX } from '../limits/limits.ts';
@@ -19,7 +22,7 @@ import {
 
 const FIRST_CAPACITY = 64;
 
-/** Entries of one size, in one array that doubles. */
+/** A table of entries of a fixed size, in one array that doubles when it is full. */
 class EntryTable {
   readonly #entryBytes: number;
   #bytes: Uint8Array;
@@ -36,7 +39,7 @@ class EntryTable {
     return this.#count;
   }
 
-  /** The view that holds the entries; another one after the next `add`. */
+  /** The view that holds the entries. `add` may replace it, so callers must get it again after each `add`. */
   get view(): DataView {
     return this.#view;
   }

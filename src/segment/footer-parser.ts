@@ -1,6 +1,6 @@
 /**
- * Judges the end of a segment: tail, footer header, run table and chunk index. Pure functions over bytes that nobody
- * has vouched for; what comes out can be indexed and looked up without further checks.
+ * Validates the end of a segment: tail, footer header, run table and chunk index. The functions are pure, and trust
+ * none of the bytes. The `SegmentFooter` that results can be used without further checks.
  */
 import { bytesEqual, PAGE_BYTES, readUint64, viewOf } from '../base/bytes.ts';
 import { type Sliced, visit } from '../base/slices.ts';
@@ -33,19 +33,19 @@ import {
 /** Where the footer lies, and what its checksum must be. */
 export interface FooterPlace {
   readonly position: number;
-  /** Without the tail. */
+  /** The footer's size, without the tail. */
   readonly bytes: number;
   readonly checksum: bigint;
 }
 
-/** The smallest segment is one page. */
+/** Throws unless `size` is a whole number of pages, from one page up to the largest size of an object. */
 export function checkSegmentSize(size: number, objectKey: string): void {
   const possible = size >= PAGE_BYTES && size <= OBJECT_BYTES_MAX && size % PAGE_BYTES === 0;
   if (possible) return;
   throw segmentCorrupt(objectKey, size, `expected a size in whole pages of ${PAGE_BYTES} bytes, found ${size}`);
 }
 
-/** Reads the tail, the last bytes of `end`, which are the last bytes of a segment of `size` bytes. */
+/** Parses the tail. `end` holds the last bytes of a segment of `size` bytes. */
 export function parseTail(end: Uint8Array, size: number, objectKey: string): FooterPlace {
   const at = end.length - TAIL_BYTES;
   const tailPosition = size - TAIL_BYTES;
@@ -74,7 +74,7 @@ export function parseTail(end: Uint8Array, size: number, objectKey: string): Foo
   return { position, bytes, checksum: view.getBigUint64(at + TAIL_FIELD.checksum, true) };
 }
 
-/** Reads the footer from `end`, the last bytes of the segment, which begin at or before it. */
+/** Parses and validates the footer. `end` holds the last bytes of the segment, and must include the whole footer. */
 export function* parseFooter(end: Uint8Array, place: FooterPlace, expected: ExpectedSegment): Sliced<SegmentFooter> {
   const { objectKey } = expected;
   const footer = end.subarray(end.length - TAIL_BYTES - place.bytes, end.length - TAIL_BYTES);
@@ -90,7 +90,7 @@ export function* parseFooter(end: Uint8Array, place: FooterPlace, expected: Expe
   return parsed;
 }
 
-/** Throws unless the bytes in [`from`, `to`) of `bytes`, which lie at `position`, are zero. */
+/** Throws unless `bytes` has only zeros in [`from`, `to`). `position` is where `bytes` begins in the segment. */
 export function checkZeros(bytes: Uint8Array, from: number, to: number, position: number, objectKey: string): void {
   const at = bytes.subarray(from, to).findIndex((byte) => byte !== 0);
   if (at >= 0) throw segmentCorrupt(objectKey, position + from + at, 'expected zero in a reserved field');
@@ -142,7 +142,7 @@ function checkFooterHeader(footer: Uint8Array, place: FooterPlace, expected: Exp
   }
 }
 
-/** Runs must follow each other without a gap in bytes and in chunks, and in the order of stream and offset. */
+/** Checks that the runs leave no bytes and no chunks out between them, and are ordered by stream and offset. */
 function* checkRunTable(footer: SegmentFooter, position: number, objectKey: string): Sliced<void> {
   let byteOffset = SEGMENT_HEADER_BYTES;
   let firstChunk = 0;
@@ -185,7 +185,7 @@ function placeProblem(run: FooterRun, byteOffset: number, chunk: number, footer:
 
 function summaryProblem(run: FooterRun): string | undefined {
   const { firstOffset, nextOffset, records, firstTimestamp, lastTimestamp, byteLength, lateness } = run;
-  // Comparisons with NaN are false: a field above 2^53 - 1 fails here.
+  // A field above 2^53 - 1 is read as NaN. The comparisons are negated so that NaN fails them.
   if (!(firstOffset <= nextOffset)) return `offsets from ${firstOffset} to ${nextOffset}`;
   if (!(records <= nextOffset - firstOffset)) return `${records} records over ${nextOffset - firstOffset} offsets`;
   if (!(firstTimestamp <= lastTimestamp)) return `timestamps from ${firstTimestamp} to ${lastTimestamp}`;
@@ -204,7 +204,7 @@ function followProblem(run: FooterRun, last: FooterRun | undefined, version: num
   return behind ? undefined : `offset ${run.firstOffset} after offset ${last.nextOffset} of stream ${last.streamId}`;
 }
 
-/** The chunks of a run must fill its bytes, and their offsets and latest timestamps never go back. */
+/** Checks that a run's chunks fill its bytes, and that their offsets and latest timestamps never decrease. */
 function indexProblem(run: FooterRun, footer: SegmentFooter): string | undefined {
   const end = run.firstChunk + run.chunks;
   if (footer.chunkPosition(run.firstChunk) !== run.byteOffset) return 'a first chunk that lies elsewhere';

@@ -1,6 +1,6 @@
 /**
- * A segment's footer: run table and chunk index, kept as the bytes they are on disk and decoded entry by entry.
- * A million chunks cost no object until one of them is asked for.
+ * Looks up runs and chunks in a segment's footer. The footer stays in its stored form, and an entry is decoded only
+ * when it is asked for, so that a million chunks do not cost a million JavaScript objects.
  */
 import { assert } from '../base/assert.ts';
 import { readInt64, readUint64, viewOf } from '../base/bytes.ts';
@@ -21,14 +21,14 @@ export interface IndexedChunk {
   readonly position: number;
   /** Header, body, trailer and padding. */
   readonly bytes: number;
-  /** As stored: in a relative run counted from its start. */
+  /** The first offset as it is stored. In a relative run it counts from 0. */
   readonly firstOffset: number;
-  /** Largest record timestamp of the run up to and with this chunk; `NO_TIMESTAMP` before any record. */
+  /** The run's largest timestamp up to and including this chunk, or `NO_TIMESTAMP` before the run's first record. */
   readonly latestTimestamp: number;
   readonly checksum: bigint;
 }
 
-/** The footer's bytes behind lookups. `parseFooter` is the only way to one: it has checked every entry. */
+/** Only `parseFooter` creates a footer, and it validates every entry before it returns the footer. */
 export class SegmentFooter {
   readonly #view: DataView;
   readonly #chunksFrom: number;
@@ -37,19 +37,19 @@ export class SegmentFooter {
   readonly runs: number;
   /** Number of chunks. */
   readonly chunks: number;
-  /** One past the last chunk; zeros and the footer follow. */
+  /** The byte position at which the last chunk ends. The zeros and the footer follow. */
   readonly runsEnd: number;
-  /** Of the footer in the segment. */
+  /** The footer's byte position in the segment. */
   readonly position: number;
   /** Milliseconds since the epoch. */
   readonly createdAt: number;
   readonly storeId: Uint8Array;
-  /** Of the object key. The checksums of chunks have it in them. */
+  /** The hash of the object key, which is part of each chunk's checksum. */
   readonly keyHash: bigint;
-  /** Over the footer, and through the index over every chunk. */
+  /** The footer's checksum. It covers every chunk too, because the chunk index holds their checksums. */
   readonly checksum: bigint;
 
-  /** `footer` begins with the footer header; only sizes were checked before. */
+  /** `footer` begins with the footer header, which the caller has checked. The entries are not validated yet. */
   constructor(footer: Uint8Array, position: number, checksum: bigint) {
     this.#view = viewOf(footer);
     this.version = this.#view.getUint16(FOOTER_FIELD.version, true);
@@ -69,7 +69,7 @@ export class SegmentFooter {
     return readRun(this.#view, this.#runAt(index));
   }
 
-  /** The flags and the reserved field of a run, known or not: for judging the table. */
+  /** Returns a run's raw flags and reserved field, so that `parseFooter` can refuse unknown values. */
   runExtras(index: number): { readonly flags: number; readonly reserved: number } {
     const at = this.#runAt(index);
     return {
@@ -83,13 +83,16 @@ export class SegmentFooter {
     for (let index = 0; index < this.runs; index += 1) yield this.run(index);
   }
 
-  /** The run whose first chunk lies at `byteOffset`, as a coordinate names it. */
+  /** Finds the run that begins at `byteOffset`, which is how the coordinator locates a run in a segment. */
   findRunAt(byteOffset: number): FooterRun | undefined {
     const index = partition(0, this.runs, (candidate) => this.#byteOffsetAt(candidate) < byteOffset);
     return index < this.runs && this.#byteOffsetAt(index) === byteOffset ? this.run(index) : undefined;
   }
 
-  /** A chunk by its index in the segment: a run's chunks are `firstChunk` and the ones that follow. */
+  /**
+   * Returns a chunk by its index in the whole segment. A run's chunks have consecutive indexes from its `firstChunk`
+   * on.
+   */
   chunk(index: number): IndexedChunk {
     assert(index >= 0 && index < this.chunks, 'a chunk of this segment');
     const at = this.#chunkAt(index);
@@ -120,7 +123,8 @@ export class SegmentFooter {
   chunkForOffset(run: FooterRun, offset: number): number | undefined {
     if (offset < run.firstOffset || offset >= run.nextOffset) return undefined;
     const end = run.firstChunk + run.chunks;
-    // Tracking chunks cover nothing: they share their first offset with the records chunk that follows, which wins.
+    // A tracking chunk covers no offsets, and has the same first offset as the chunk of records after it. So take the
+    // last chunk that begins at or before `offset`.
     return partition(run.firstChunk, end, (index) => this.chunkFirstOffset(index) <= offset) - 1;
   }
 
@@ -144,7 +148,10 @@ export class SegmentFooter {
   }
 }
 
-/** The first index in [`from`, `to`) that is not `before`, where all that are come first; `to` when all are. */
+/**
+ * Binary search: returns the first index in [`from`, `to`) for which `before` is false, or else `to`. All indexes for
+ * which it is true must come first.
+ */
 export function partition(from: number, to: number, before: (index: number) => boolean): number {
   let low = from;
   let high = to;

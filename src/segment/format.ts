@@ -1,47 +1,28 @@
 /**
- * A segment: the chunks of many streams, grouped into runs. See `docs/internals/formats/segment.md`.
+ * A segment stores records of many streams in one immutable object. A reader must be able to fetch one stream's records
+ * with few requests, and must never take corrupt or misplaced bytes for records. The layout is this, with every field
+ * described in `docs/internals/formats/segment.md`:
  *
- * ```
- * header 64 B · runs, ordered by (stream id, first offset) · zeros · footer · tail 32 B
- * footer = footer header 64 B · run table, 112 B a run · chunk index, 32 B a chunk
- * ```
+ * `header · runs, by stream id and offset · zeros · footer (footer header, run table, chunk index) · tail`
  *
- * The zeros make the whole length a multiple of 4,096, because segments are written with direct I/O. They lie in front
- * of the footer, so that the end of the file is the end of the tail and one read of the last bytes opens the segment.
- * The chunk index repeats every chunk's checksum: the footer's checksum therefore covers the whole segment.
+ * A run is a sequence of chunks. A chunk has a header, a *body* that may be compressed, and an optional *trailer* of
+ * tracking. The body holds *frames*, which are batches of one stream's records in the same encoding as in the WAL. A
+ * *packed* body holds them as columns compressed with zstd. A *tracking chunk* has only tracking. A chunk *covers* a
+ * range of offsets, some of which may have no record. In a *relative* run the offsets count from 0, because the
+ * coordinator assigns the real first offset, the *base*, only at the commit. *User bytes* are keys, values and headers.
  *
- * ```
- * header                      footer header               tail
- *   0 checksum u64 of [8,64)    0 magic u32 "MRFT"          0 footer position u64
- *   8 magic u32 "MRSG"          4 version u16               8 footer bytes u32, without the tail
- *  12 version u16               6 reserved u16 0           12 version u16
- *  14 reserved u16 0            8 store id 16 B            14 reserved u16 0
- *  16 store id 16 B            24 object key hash u64      16 checksum u64 of footer and tail [0,16)
- *  32 object key hash u64      32 created at i64           24 reserved u32 0
- *  40 created at i64           40 runs u32                 28 magic u32 "MREN"
- *  48 reserved 16 B 0          44 chunks u32
- *                              48 runs end u64
- *                              56 reserved 8 B 0
+ * `SegmentWriter` writes front to back to a *sink*: the header, then each run's chunks, which `FrameChunker` fills,
+ * then the footer and the tail, and last it commits the object. Readers fetch byte ranges from a *source*. A scan gets
+ * a run's range from the coordinator, and needs only the chunks (`chunk-stream.ts`). A search within a run first opens
+ * the footer, which the tail locates (`reader.ts`). `verify.ts` and `copy.ts` check every byte.
  *
- * run                                             chunk index entry
- *   0 stream id u32                                 0 position u64
- *   4 chunks u32                                    8 first offset u64
- *   8 first offset u64                             16 latest timestamp i64: the largest in the run up to
- *  16 next offset u64                                 and with this chunk; NO_TIMESTAMP before any record
- *  24 position u64       of its first chunk        24 checksum u64 of the chunk
- *  32 bytes u64          of its chunks
- *  40 records u64
- *  48 user bytes u64
- *  56 tracking bytes u64
- *  64 first timestamp i64
- *  72 last timestamp i64
- *  80 epoch u32
- *  84 flags u32          1: relative
- *  88 lateness u64       0: not stated
- *  96 unused u64 0
- * 104 first chunk u32    its index in the chunk index
- * 108 reserved u32 0
- * ```
+ * Invariants:
+ * - Each chunk of a run begins at the offset where the previous one ends.
+ * - The size is a whole number of 4,096-byte *pages*, for direct I/O. The zeros precede the footer, so that one read of
+ *   the last bytes opens most segments.
+ * - A chunk's checksum includes the hash of the object key. The chunk index repeats these checksums, so the footer's
+ *   checksum covers every chunk.
+ * - Readers check lengths and checksums before they use the contents.
  */
 import { readInt64, readUint64, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { SEGMENT_VERSIONS } from '../base/format-versions.ts';
@@ -53,7 +34,7 @@ export const SEGMENT_MAGIC = 0x4753524d;
 export const FOOTER_MAGIC = 0x5446524d;
 export const TAIL_MAGIC = 0x4e45524d;
 export const SEGMENT_VERSION: number = SEGMENT_VERSIONS.plain;
-/** Of the footer and the tail where a stream has several relative runs. */
+/** The version that writers put in the footer and the tail. It allows a stream to have several relative runs. */
 export const SPLIT_RUNS_VERSION: number = SEGMENT_VERSIONS.splitRuns;
 export const STORE_ID_BYTES = 16;
 
@@ -65,10 +46,13 @@ export const TAIL_BYTES = 32;
 
 /** One read of this many bytes at the end opens most segments. */
 export const TAIL_READ_BYTES: number = 64 * 1024;
-/** Of a large segment that one read is a larger part: an index entry for every 16 KiB, as full chunks of JSON take. */
+/**
+ * In a large segment, that read takes the segment's size divided by this instead. That is enough for an index entry for
+ * every 16 KiB, which is about what a full chunk of JSON takes when compressed.
+ */
 export const TAIL_READ_DIVISOR = 384;
 
-/** As the latest timestamp of an index entry: no record so far. */
+/** The `latestTimestamp` in the chunk index while the run has had no record yet. */
 export const NO_TIMESTAMP: number = Number.MIN_SAFE_INTEGER;
 
 export const HEADER_FIELD = {
@@ -129,9 +113,8 @@ export const RUN_FIELD = {
   reserved: 108,
 } as const;
 
-/** Run flags. */
 export const RUN_FLAG = {
-  /** Its chunks are relative: the coordinator assigns its first offset, and it counts from 0 here. */
+  /** The run's offsets count from 0 in the segment, and the coordinator assigns the real first offset. */
   relative: 1,
 } as const;
 
@@ -142,12 +125,18 @@ export const INDEX_FIELD = {
   checksum: 24,
 } as const;
 
-/** A run up to this size costs little more to read than its segment's footer and a chunk, so it states no lateness. */
+/**
+ * Lateness lets a read by time skip chunks. A run up to this size states none, because reading all of it costs little
+ * more than reading the footer and one chunk.
+ */
 export const SMALL_RUN_BYTES: number = 256 * 1024;
-/** Covers the distance between any two timestamps. */
+/** The highest lateness. Its delay covers the distance between any two timestamps. */
 export const LATENESS_MAX = 56;
 
-/** The most milliseconds by which a record is earlier than one in an earlier chunk of a run with this `lateness`. */
+/**
+ * A run's *lateness* says how far its timestamps are out of order. This returns the most milliseconds by which a record
+ * can be older than a record in an earlier chunk of the run.
+ */
 export function delayOf(lateness: number): number {
   return lateness === 0 ? Infinity : Math.floor(2 ** (lateness - 2));
 }
@@ -156,7 +145,10 @@ export function delayOf(lateness: number): number {
 export interface FooterRun extends SegmentRun {
   /** The coordinator assigns the first offset; offsets here count from 0. */
   readonly relative: boolean;
-  /** For `delayOf`: 0 if it is not stated, and 1 if the chunks are in order of time. */
+  /**
+   * How far timestamps are out of order (see `delayOf`): 0 if that is not stated, and 1 if the chunks are in order of
+   * time.
+   */
   readonly lateness: number;
   /** Index of its first chunk in the segment's chunk index. */
   readonly firstChunk: number;
@@ -177,11 +169,16 @@ export interface SegmentFacts {
 export interface ExpectedSegment {
   readonly storeId: Uint8Array | 'any';
   readonly objectKey: string;
-  /** The footer's checksum as it was committed: another valid object under the same key does not pass. */
+  /**
+   * The footer's checksum as it was committed. If it is given, a different valid segment under the same key is refused.
+   */
   readonly checksum?: bigint;
 }
 
-/** The object key as the header and footer keep it: enough to notice an object under the wrong key. */
+/**
+ * Hashes the object key. The header and the footer store the hash, so that readers notice an object under the wrong
+ * key.
+ */
 export function objectKeyHash(objectKey: string): bigint {
   return xxh64(Buffer.from(flat(objectKey), 'utf8'));
 }
@@ -205,7 +202,7 @@ export function writeRun(view: DataView, at: number, run: FooterRun): void {
   view.setUint32(at + RUN_FIELD.reserved, 0, true);
 }
 
-/** Reads an entry without judging it; fields above 2^53 - 1 are `NaN`. */
+/** Reads an entry of the run table without validating it. Fields above 2^53 - 1 become `NaN`. */
 export function readRun(view: DataView, at: number): FooterRun {
   return {
     streamId: view.getUint32(at + RUN_FIELD.streamId, true),

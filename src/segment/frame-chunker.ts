@@ -1,6 +1,7 @@
 /**
- * Gathers the frames of one run into chunks of the size that its `ChunkForm` asks for, in the memory where the
- * segment's writer compresses them. Flush and compaction feed it.
+ * Divides the frames of one run into chunks, whose size depends on the `ChunkForm`. Flushes and compaction jobs add the
+ * frames. The chunker copies them into the *open chunk*, which lies in the memory where the segment's writer compresses
+ * it.
  */
 import { assert } from '../base/assert.ts';
 import { decompressForNow } from '../codec/compression.ts';
@@ -17,9 +18,15 @@ const NO_TRAILER = new Uint8Array(0);
 /** What decides whether a frame fits a chunk. */
 type FramePlace = Pick<FrameHeader, 'firstOffset' | 'offsetSpan' | 'frameBytes' | 'recordCount' | 'userBytes'>;
 
-/** Packing joins frames, so a chunk is measured by its records. This covers the header and padding of one. */
+/**
+ * Packing joins adjacent frames into one, so a chunk to be packed is sized by its records rather than by its frames.
+ * This is the allowance for the header and the padding of one record.
+ */
 const JOINED_RECORD_BYTES = 20;
-/** The frames of publishers and those with gaps are not joined. */
+/**
+ * Limits the frames of a chunk to be packed, because packing does not join the frames of publishers or frames with
+ * gaps.
+ */
 const UNJOINED_BYTES_MAX: number = 2 * CHUNK_RAW_BYTES_TARGET;
 
 export class FrameChunker {
@@ -40,8 +47,8 @@ export class FrameChunker {
   }
 
   /**
-   * Starts the next run. `firstOffset` may lie below its first frame: the offsets between hold no record. `frameBase`
-   * is added to the offsets inside the frames: a run whose offsets the coordinator assigns counts from 0.
+   * Starts the next run. `firstOffset` may lie below the first frame, and the offsets between them then have no record.
+   * `frameBase` is added to the offsets inside the frames to give the offsets of the run.
    */
   begin(firstOffset: number, compression: ChunkForm, frameBase = 0): void {
     this.#compression = compression;
@@ -50,7 +57,7 @@ export class FrameChunker {
     this.#reset();
   }
 
-  /** Whether the open chunk takes the frame; otherwise `writeBefore` comes before `add`. */
+  /** Whether the frame fits into the open chunk. If not, the caller must call `writeBefore` before `add`. */
   fits({ firstOffset, offsetSpan, frameBytes, recordCount, userBytes }: FramePlace): boolean {
     const end = firstOffset + offsetSpan + this.#frameBase;
     if (end - this.#firstOffset > CHUNK_OFFSETS_MAX) return false;
@@ -65,12 +72,16 @@ export class FrameChunker {
   /** Adds the frame that lies at `at` in `source`, whose view is `view`, by copying it. */
   add(source: Uint8Array, view: DataView, at: number, header: FrameHeader): void {
     assert(this.fits(header), 'the open chunk was written before');
-    // The copy comes first: it streams the frame into the cache, where a walk over its records would miss at each.
+    // Copy before counting. The copy brings the frame into the CPU cache, so the walk over its records has no cache
+    // misses.
     this.#writer.memory.gather(source, at, header.frameBytes, view);
     this.#count(view, at, header);
   }
 
-  /** Fills the open chunk, which is empty, with the LZ4 block `stored` of the `frames` that lie in `view`. */
+  /**
+   * Makes `stored`, an LZ4 block that is already compressed, the whole body of the open chunk, which must be empty.
+   * `frames` has the positions in `view` of the same frames uncompressed.
+   */
   addCompressed(view: DataView, frames: readonly number[], stored: Uint8Array): void {
     let rawBytes = 0;
     for (const at of frames) {
@@ -82,13 +93,16 @@ export class FrameChunker {
     this.#writer.memory.adopt(stored, rawBytes);
   }
 
-  /** Whether the open chunk takes all frames of another one; otherwise `write` comes before `addStored`. */
+  /**
+   * Whether all frames of a stored chunk fit into the open chunk. If not, the caller must call `write` before
+   * `addStored`.
+   */
   fitsStored({ header }: StoredChunk): boolean {
     const { firstOffset, offsetSpan, rawBytes, recordCount, userBytes } = header;
     return this.fits({ firstOffset, offsetSpan, frameBytes: rawBytes, recordCount, userBytes });
   }
 
-  /** Adds all frames of a verified chunk of records, whose trailer stays behind. */
+  /** Adds all frames of a verified chunk of records. The chunk's trailer is not copied. */
   addStored(chunk: StoredChunk): void {
     const { header } = chunk;
     assert(this.fitsStored(chunk) && header.frameBase === this.#frameBase, 'frames are taken as they are');
@@ -108,12 +122,12 @@ export class FrameChunker {
     return this.#writer.memory.gathered === 0;
   }
 
-  /** One past the last offset covered so far: where the next frame or chunk goes on. */
+  /** One past the last offset covered so far. The next frame or chunk continues there. */
   get nextOffset(): number {
     return this.#nextOffset;
   }
 
-  /** Makes what is open reach up to `nextOffset`: no frame that follows holds the offsets in between. */
+  /** Extends the open chunk to cover the offsets up to `nextOffset`, which have no records. */
   cover(nextOffset: number): void {
     assert(nextOffset >= this.#nextOffset, 'a chunk never gets shorter');
     this.#nextOffset = nextOffset;
@@ -124,7 +138,7 @@ export class FrameChunker {
     return !this.empty || this.#nextOffset > this.#firstOffset;
   }
 
-  /** Goes on behind a chunk that somebody else has written up to `nextOffset`. */
+  /** Continues at `nextOffset`, after the caller has added chunks up to there directly to the segment's writer. */
   skip(nextOffset: number): void {
     assert(!this.pending && nextOffset >= this.#nextOffset, 'the open chunk was written before');
     this.#nextOffset = nextOffset;
@@ -144,9 +158,9 @@ export class FrameChunker {
   }
 
   /**
-   * Writes what is open, which holds a frame or covers offsets, and returns in how many chunks: of the offsets that it
-   * covers behind its last frame there may be more than one chunk can count. `trailer` is tracking that rides on the
-   * last one. `epoch` is the least that they claim: that of their stream where its frames are older.
+   * Writes the open chunk, which must hold a frame or cover offsets. Returns the number of chunks written, which is
+   * more than one if the covered offsets exceed `CHUNK_OFFSETS_MAX`. The last chunk gets the `trailer`. Each chunk
+   * states at least `epoch`, so that a run can record its stream's epoch even if all its frames are older.
    */
   async write(trailer: Uint8Array = NO_TRAILER, epoch = 0): Promise<number> {
     assert(this.pending, 'a chunk holds a frame or covers offsets');
@@ -160,14 +174,18 @@ export class FrameChunker {
     return chunks;
   }
 
-  /** The same without a promise, for what is one chunk that the writer takes now. */
+  /**
+   * As `write`, but synchronous. The offsets must fit one chunk, and the writer's `takesNow` must have returned true.
+   */
   writeNow(trailer: Uint8Array, epoch: number): void {
     assert(this.pending && this.#nextOffset - this.#firstOffset <= CHUNK_OFFSETS_MAX, 'what is open is one chunk');
     this.#writer.addGatheredNow(this.#chunkUpTo(this.#nextOffset, trailer, epoch));
     this.#reset();
   }
 
-  /** Writes what is open up to a frame that does not fit it. Returns the number of chunks. */
+  /**
+   * Writes the open chunk, extended up to the first offset of a frame that does not fit. Returns the number of chunks.
+   */
   writeBefore({ firstOffset }: Pick<FramePlace, 'firstOffset'>): Promise<number> {
     this.cover(firstOffset + this.#frameBase);
     return this.write();

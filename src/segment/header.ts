@@ -1,4 +1,4 @@
-/** The first 64 bytes of a segment: who wrote it, for whoever scans it without its footer. */
+/** The header is a segment's first 64 bytes. It identifies the store and the object, even if the footer is lost. */
 import { readInt64, viewOf, writeInt64 } from '../base/bytes.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { segmentCorrupt } from './errors.ts';
@@ -15,7 +15,6 @@ import {
   STORE_ID_BYTES,
 } from './format.ts';
 
-/** What the header says. */
 export interface SegmentHeader {
   readonly version: number;
   readonly storeId: Uint8Array;

@@ -1,6 +1,6 @@
 /**
- * Collects output in page-aligned buffers and hands it to a `SegmentSink` in whole pages, so that a file written with
- * direct I/O takes it without another copy. Two buffers: one fills while the other is being written.
+ * Collects output in page-aligned buffers and hands it to a `SegmentSink` in whole pages, so that direct I/O needs no
+ * further copy. There are two buffers, so that one can fill while the other is being written.
  */
 import { assert, AssertionError } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
@@ -9,16 +9,24 @@ import { SpareMemory } from '../base/spare-memory.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import type { SegmentSink } from './sink.ts';
 
-/** Bytes of one write, except the last. Larger writes gain little on any disk measured; smaller ones cost syncs. */
+/**
+ * The size of every write but the last. Larger writes gained little on any disk measured, and smaller ones cost more
+ * syncs.
+ */
 export const OUTPUT_BUFFER_BYTES: number = MIB;
 
-/** Who writes to the same disk meanwhile waits for less. */
+/**
+ * A smaller size for a flush's writes, so that other writes to the same disk, such as the WAL's, wait less behind each.
+ */
 export const GENTLE_WRITE_BYTES: number = 128 * KIB;
 
-/** Where the sink copies them again. */
+/** The size of the buffers if the sink copies the bytes into its own memory anyway. */
 const COPIED_BUFFER_BYTES: number = 128 * 1024;
 
-/** Of outputs that have ended. Each WebAssembly memory reserves gigabytes of address space. */
+/**
+ * Buffers of ended outputs, kept for reuse. Aligned buffers are WebAssembly memories, and each of those reserves
+ * gigabytes of address space.
+ */
 const pages = new SpareMemory(8, allocatePages);
 
 export class PagedOutput {
@@ -33,7 +41,7 @@ export class PagedOutput {
   #position = 0;
   #released = false;
 
-  /** `writeBytes`: whole pages, at most `OUTPUT_BUFFER_BYTES`. */
+  /** `writeBytes` must be a whole number of pages, and at most `OUTPUT_BUFFER_BYTES`. */
   constructor(sink: SegmentSink, writeBytes: number = OUTPUT_BUFFER_BYTES) {
     this.#sink = sink;
     this.#isInPages = sink.copies !== true;
@@ -56,7 +64,7 @@ export class PagedOutput {
     return this.#bufferBytes - this.#filled + (this.#inFlight === undefined ? this.#bufferBytes : 0);
   }
 
-  /** Copies `bytes`, of which there is room for all. */
+  /** Copies `bytes` into the output. They must not exceed `room`. */
   put(bytes: Uint8Array): void {
     assert(!this.#released && bytes.length <= this.room, 'output is put only where there is room');
     let from = 0;
@@ -70,7 +78,10 @@ export class PagedOutput {
     this.#position += bytes.length;
   }
 
-  /** Copies any number of bytes, waiting for writes where it must. The bytes stay unchanged until then. */
+  /**
+   * Copies any number of bytes, and waits for writes when the buffers are full. `bytes` must not change until it
+   * resolves.
+   */
   async putAll(bytes: Uint8Array): Promise<void> {
     for (let from = 0; from < bytes.length;) {
       this.#throwFailure();
@@ -81,14 +92,17 @@ export class PagedOutput {
     }
   }
 
-  /** Waits for the write in flight; then there is room for at least one buffer. Throws what made a write fail. */
+  /**
+   * Waits for the write in flight, after which there is room for at least one buffer. Throws the error of a failed
+   * write.
+   */
   async settle(): Promise<void> {
     await this.#inFlight;
     this.#throwFailure();
     if (this.#filled === this.#bufferBytes) this.#startWrite();
   }
 
-  /** Writes what is left: whole pages by now. */
+  /** Writes the remaining bytes. The caller must have padded the output to a whole number of pages. */
   async finish(): Promise<void> {
     assert(this.#position % PAGE_BYTES === 0, 'an object ends at a page boundary');
     await this.settle();
@@ -98,7 +112,10 @@ export class PagedOutput {
     this.#release();
   }
 
-  /** Ends the output without writing more, once the write in flight has ended: its buffer is used again afterwards. */
+  /**
+   * Ends the output without writing more. It first waits for the write in flight, because other outputs reuse the
+   * buffers.
+   */
   async abandon(): Promise<void> {
     this.#failure ??= { error: new AssertionError('the output was abandoned') };
     await this.#inFlight;
@@ -120,9 +137,9 @@ export class PagedOutput {
     this.#current = this.#other;
     this.#other = full;
     this.#filled = 0;
-    // Whoever waits is told; a sink that has failed takes nothing more.
+    // After a failure, nothing more goes to the sink. The next `settle`, `putAll` or `finish` throws the error.
     if (this.#failure !== undefined) return;
-    // The error is kept, not thrown: nobody may be waiting yet.
+    // Store the error instead of rejecting, because no caller may be awaiting this promise yet.
     this.#inFlight = this.#sink.write(bytes).then(
       () => {
         this.#inFlight = undefined;

@@ -1,6 +1,6 @@
 /**
- * Opens a segment through its footer: one ranged read for most, a second one where the footer is larger. What is kept
- * in memory is the footer. A reader of one run that knows its coordinate needs none of this: see `chunk-stream.ts`.
+ * Opens a segment through its footer, and keeps the footer in memory. That usually takes one ranged read, and a second
+ * if the footer is large. A scan that knows a run's byte range needs no footer, and uses `chunk-stream.ts` instead.
  */
 import { atOnce, inSlices, Slicer } from '../base/slices.ts';
 import { SpareMemory } from '../base/spare-memory.ts';
@@ -22,10 +22,13 @@ import {
 } from './format.ts';
 import { readRange, type SegmentSource } from './source.ts';
 
-/** Memory of a chunk that is used again has at least so much, for the next chunk may be a little larger. */
+/** A reusable buffer for a chunk has at least this size, so that it also fits a later chunk that is a little larger. */
 const CHUNK_MEMORY_BYTES_MIN: number = 128 * KIB;
 
-/** Larger footers are checked in slices. They take turns, or each would add a slice to every turn of the event loop. */
+/**
+ * A larger footer is validated with pauses that let the event loop run. Such footers are validated one at a time,
+ * because several together would hold up each turn of the event loop for longer.
+ */
 const FOOTER_BYTES_AT_ONCE: number = 256 * KIB;
 const largeFooters = new Turns();
 const slicer = new Slicer();
@@ -43,7 +46,6 @@ export interface RunRange {
 export class SegmentReader {
   readonly #source: SegmentSource;
   readonly objectKey: string;
-  /** Run table and chunk index, with the lookups. */
   readonly footer: SegmentFooter;
 
   private constructor(source: SegmentSource, objectKey: string, footer: SegmentFooter) {
@@ -65,7 +67,8 @@ export class SegmentReader {
     const place = parseTail(end, source.size, objectKey);
     const needed = place.bytes + TAIL_BYTES;
     if (needed > end.length) end = await readRange(source, objectKey, place.position, needed);
-    // The footer is copied where the read brought much more than it: a cached reader keeps only what it needs.
+    // If the read fetched much more than the footer, copy the footer out, so that a cached reader does not retain the
+    // rest.
     const kept = needed < end.length / 2 ? new Uint8Array(end.subarray(end.length - needed)) : end;
     const parsing = parseFooter(kept, place, expected);
     const footer =
@@ -79,8 +82,8 @@ export class SegmentReader {
   }
 
   /**
-   * Reads one chunk, by its index in the segment, and holds it against the chunk index. It lies in memory of `memory`
-   * where that is given, for the caller to give back.
+   * Reads one chunk by its index in the segment, and checks it against the chunk index. If `memory` is given, the
+   * chunk's buffer is borrowed from that pool, and the caller must give it back.
    */
   async chunk(index: number, base = 0, memory?: SpareMemory): Promise<StoredChunk> {
     const { position, bytes } = this.footer.chunk(index);
@@ -88,7 +91,10 @@ export class SegmentReader {
     return this.#checked(await readRange(this.#source, this.objectKey, position, bytes, into), index, position, base);
   }
 
-  /** The same without waiting, into `memoryInPlace`; `undefined` where the chunk is large or the source must wait. */
+  /**
+   * As `chunk`, but synchronous. It reads into the thread's shared buffer, `memoryInPlace`. Returns `undefined` if the
+   * chunk is large or the source cannot read synchronously.
+   */
   chunkNow(index: number, base: number): StoredChunk | undefined {
     const { position, bytes } = this.footer.chunk(index);
     if (this.#source.readNow === undefined || bytes > CHUNK_MEMORY_BYTES_MIN) return undefined;
@@ -103,14 +109,15 @@ export class SegmentReader {
     return chunk;
   }
 
-  /** Streams a run's chunks, each verified and held against the chunk index. */
+  /** Streams a run's chunks. Each is verified, and checked against the chunk index. */
   async *chunks(run: FooterRun, range: RunRange = {}): AsyncGenerator<StoredChunk> {
     let index = range.fromChunk ?? run.firstChunk;
     const position = this.footer.chunkPosition(index);
     const length = run.byteOffset + run.byteLength - position;
     const { objectKey } = this;
     const { keyHash } = this.footer;
-    // A spread here would leave a kilobyte in the old generation for each run.
+    // The fields are listed one by one, because an object spread would leave a kilobyte in V8's old generation for each
+    // run.
     const { base = 0, readBytes = STREAM_READ_BYTES } = range;
     const chunks = { base, readBytes, objectKey, keyHash, position, length, streamId: run.streamId };
     for await (const chunk of streamChunks(this.#source, chunks)) {
@@ -120,7 +127,10 @@ export class SegmentReader {
     }
   }
 
-  /** The same for all runs in one pass, whose reads do not end with runs. A chunk is valid until the next one. */
+  /**
+   * As `chunks`, for all runs in one pass, so that one read can span several runs. A chunk is valid until the next is
+   * asked for.
+   */
   async *allChunks(): AsyncGenerator<StoredChunk> {
     const { keyHash, runsEnd } = this.footer;
     const position = SEGMENT_HEADER_BYTES;
@@ -139,7 +149,10 @@ export class SegmentReader {
     }
   }
 
-  /** A valid chunk from another time, left by a write that was lost, has another checksum or another length. */
+  /**
+   * Compares a chunk with its entry in the index. If the disk has lost a write, an older chunk may lie there that is
+   * valid in itself, but has a different checksum or length.
+   */
   #checkIndexed(chunk: StoredChunk, index: number): void {
     const { position, bytes, checksum } = this.footer.chunk(index);
     const stored = chunk.contentChecksum ^ this.footer.keyHash;

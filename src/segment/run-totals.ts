@@ -1,6 +1,6 @@
 /**
- * Adds up a run from its chunk headers. The writer fills the footer with it and `verify` recomputes it, so that the two
- * can never count differently.
+ * Adds up a run's totals from its chunk headers. The writer fills the footer with them, and `verify` recomputes them
+ * with this same class, so that the two can never count differently.
  */
 import { CHUNK_FLAG, type ChunkHeader, trackingBytesOf } from './chunk-format.ts';
 import { delayOf, type FooterRun, NO_TIMESTAMP, SMALL_RUN_BYTES } from './format.ts';
@@ -35,7 +35,10 @@ export class RunTotals {
     return this.#records === 0 ? NO_TIMESTAMP : this.#lastTimestamp;
   }
 
-  /** Why `header` cannot be the next chunk of the run; `undefined` when it is. A gap in offsets begins a new run. */
+  /**
+   * Says why `header` cannot be the run's next chunk, or returns `undefined` if it can. A run allows no gap between
+   * chunks.
+   */
   problem(header: ChunkHeader): string | undefined {
     const relative = (header.flags & CHUNK_FLAG.relative) !== 0;
     if (header.streamId !== this.streamId) {
@@ -62,7 +65,10 @@ export class RunTotals {
     this.#epoch = Math.max(this.#epoch, header.epoch);
   }
 
-  /** The run as the footer holds it. Spelled out: a spread here costs 7 us a run, and a flush ends thousands. */
+  /**
+   * Returns the run's entry for the footer. The fields are listed one by one, because an object spread here costs 7
+   * microseconds for each run, and a flush writes thousands of runs.
+   */
   footerRun(byteOffset: number, byteLength: number, firstChunk: number): FooterRun {
     return {
       streamId: this.streamId,

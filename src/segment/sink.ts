@@ -1,11 +1,13 @@
-/** Where a segment's bytes go. The writer of an object store fits; its contract is the one stated here. */
+/** Receives the bytes of a segment. The writer that an object store's `create` returns implements this interface. */
 export interface SegmentSink {
-  /** It copies what it takes into memory of its own: then large pieces gain nothing. Default false. */
+  /**
+   * Whether the sink copies the bytes into its own memory, so that large, aligned writes gain nothing. Default false.
+   */
   readonly copies?: boolean;
   /** Takes the next bytes, which may be reused once the promise resolves. After a rejection only `abort` is called. */
   write(bytes: Uint8Array): Promise<void>;
   /** Makes the object durable, whole, in one step, and returns its size. */
   commit(): Promise<number>;
-  /** Leaves nothing behind. Never rejects. */
+  /** Discards the unfinished object. Never rejects. */
   abort(): Promise<void>;
 }

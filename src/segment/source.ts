@@ -1,16 +1,16 @@
-/** Where a segment's bytes come from: ranged reads of an object store bound to one key fit. */
+/** The source of a segment's bytes, such as the ranged reads of one object in an object store. */
 import { segmentCorrupt } from './errors.ts';
 
 export interface SegmentSource {
   /** Bytes of the whole object. */
   readonly size: number;
-  /** Reads exactly `length` bytes at `position`. `into`: memory of that length to use, which a source may ignore. */
+  /** Reads exactly `length` bytes at `position`. The source may use `into`, a buffer of that length, or ignore it. */
   read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array>;
-  /** Fills `into` at once if that takes no waiting, and says whether it did. */
+  /** Fills `into` synchronously if the source can, and returns whether it did. */
   readonly readNow?: ((position: number, into: Uint8Array) => boolean) | undefined;
 }
 
-/** Reads a range and holds the source to its contract. */
+/** Reads a range, and throws a corruption error if the source returns a different number of bytes. */
 export async function readRange(
   source: SegmentSource,
   objectKey: string,
@@ -23,11 +23,14 @@ export async function readRange(
   throw segmentCorrupt(objectKey, position, `the object store returned ${bytes.length} of ${length} bytes`);
 }
 
-/** Reads of this size and larger go to the source as they are. */
+/** `readingAhead` passes reads of this size and larger straight to the source. */
 const SMALL_READ_BYTES = 32 * 1024;
 const READ_AHEAD_BYTES = 1024 * 1024;
 
-/** For a pass over many small runs, each of which would take a request. It reads ahead up to `end`. */
+/**
+ * Wraps a source so that small reads are served from one larger read, which never goes beyond `end()`. A pass over many
+ * small runs would otherwise take a request for each.
+ */
 export function readingAhead(source: SegmentSource, end: () => number): SegmentSource {
   let held: { readonly position: number; readonly bytes: Uint8Array } = { position: 0, bytes: new Uint8Array(0) };
   const read: SegmentSource['read'] = async (position, length, into) => {

@@ -1,6 +1,6 @@
 /**
- * Reads a whole segment and holds every byte against what it must be. Goes on behind corruption, so that one report
- * names all of it; memory stays bounded.
+ * Reads a whole segment and checks every byte, in bounded memory. It continues after corruption, so that one report
+ * names all the problems.
  */
 import { viewOf } from '../base/bytes.ts';
 import { Slicer } from '../base/slices.ts';
@@ -20,7 +20,7 @@ import { readingAhead, readRange, type SegmentSource } from './source.ts';
 
 export interface SegmentReport {
   readonly objectKey: string;
-  /** Runs, chunks and records that are whole. */
+  /** The numbers of runs, chunks and records that are intact. */
   readonly runs: number;
   readonly chunks: number;
   readonly records: number;
@@ -34,8 +34,8 @@ const PROBLEMS_MAX = 1000;
 const WORK = { chunk: 20, byte: 1 / 256 };
 
 /**
- * Checks a segment. Rejects only when it cannot be read at all; corruption is in the report. The records of the streams
- * `uncounted` are checked too.
+ * Checks a segment, and puts any corruption in the report. Other errors, such as a failed read, reject the promise. The
+ * records of the streams in `uncounted` are checked too, but are left out of the report's `records`.
  */
 export async function verifySegment(
   source: SegmentSource,
@@ -52,7 +52,7 @@ class Verification {
   readonly #expected: ExpectedSegment;
   readonly #uncounted: ReadonlySet<number>;
   readonly #problems: MillraceError[] = [];
-  /** Reused for every body. */
+  /** The buffer into which each chunk's body is decompressed. */
   readonly #body: Uint8Array = new Uint8Array(CHUNK_RAW_BYTES_TARGET);
   readonly #slicer: Slicer = new Slicer();
   #runs = 0;
@@ -85,7 +85,7 @@ class Verification {
     }
   }
 
-  /** Runs `check` and keeps the corruption it finds. Returns whether it found none. */
+  /** Runs `check`, and adds a corruption error that it throws to the report. Returns whether the check passed. */
   async attempt(check: () => Promise<unknown>): Promise<boolean> {
     try {
       await check();
@@ -123,7 +123,7 @@ class Verification {
         }
       });
       whole &&= passed;
-      // The index knows where the chunk behind a corrupt one begins.
+      // Skip the corrupt chunk. The chunk index tells where the next one begins.
       if (!passed) index += 1;
     }
     if (!whole) return;

@@ -1,8 +1,9 @@
 /**
- * Writes a segment front to back. Memory is two output buffers, one chunk and the index, whatever the segment's size.
- * Runs where the flush and compaction jobs run: in pool workers, after `loadChecksum`.
+ * Writes a segment front to back. Whatever the segment's size, the writer holds only two output buffers, one chunk and
+ * the footer. It usually runs in a worker of a flush or a compaction job, and the thread must have called
+ * `loadChecksum`. Callers either pass a chunk's body, or first *gather* it by copying frames into `memory`.
  *
- * One call at a time: each promise is awaited before the next call. After any error only `abort` is allowed.
+ * Callers must await each call before the next. After any error only `abort` is allowed.
  */
 import { assert, AssertionError } from '../base/assert.ts';
 import { alignUp, PAGE_BYTES, viewOf, writeUint64 } from '../base/bytes.ts';
@@ -44,12 +45,14 @@ import { PagedOutput } from './paged-output.ts';
 import { RunTotals } from './run-totals.ts';
 import type { SegmentSink } from './sink.ts';
 
-/** What a chunk to be written holds. The caller states the facts: the body's frames are not looked at. */
+/**
+ * Describes a chunk to write. The writer trusts these facts, and does not check them against the frames in the body.
+ */
 export interface ChunkFacts {
   readonly type: ChunkType;
-  /** What is wanted; a body that compression makes hardly smaller is stored as it is. */
+  /** The requested compression. If it saves too little, the writer stores the body uncompressed instead. */
   readonly compression: ChunkForm;
-  /** Where the run goes on; in a relative run counted from the run's start. */
+  /** The offset at which the run's previous chunk ends, or the run's first offset. A relative run counts from 0. */
   readonly firstOffset: number;
   readonly offsetSpan: number;
   readonly recordCount: number;
@@ -60,15 +63,17 @@ export interface ChunkFacts {
   readonly userBytes: number;
   /** Whether a frame has records with headers. Default `false`. */
   readonly hasHeaders?: boolean;
-  /** Tracking that rides on a records chunk. */
+  /** Tracking to store after the body. Only a chunk of records may have it. */
   readonly trailer?: Uint8Array;
   /** Added to the offsets inside the frames. Default 0. */
   readonly frameBase?: number;
 }
 
-/** A chunk whose body lies elsewhere. */
+/** A chunk whose body the caller passes, instead of gathering it in the writer's memory. */
 export interface ChunkInput extends ChunkFacts {
-  /** Whole frames, or the tracking of a tracking chunk. May be shared memory that stays as it is meanwhile. */
+  /**
+   * Whole frames, or the tracking of a tracking chunk. It may be shared memory, but must not change during the call.
+   */
   readonly body: Uint8Array;
 }
 
@@ -80,7 +85,7 @@ export interface WrittenSegment {
   readonly bytes: number;
   /** The footer's checksum. It covers every chunk's checksum, and so the whole segment. */
   readonly checksum: bigint;
-  /** Made when asked for: a flush knows its runs. */
+  /** The runs are decoded only when this is read, because a flush already has them from `endRun`. */
   readonly runs: readonly FooterRun[];
 }
 
@@ -103,7 +108,7 @@ export class SegmentWriter {
   #lastRun: FooterRun | undefined;
   #state: 'open' | 'busy' | 'ended' = 'open';
 
-  /** `writeBytes`: of one write to the sink. */
+  /** `writeBytes` is the size of one write to the sink. */
   constructor(sink: SegmentSink, facts: SegmentFacts, writeBytes?: number) {
     assert(facts.storeId.length === STORE_ID_BYTES, 'a store id has 16 bytes');
     this.#sink = sink;
@@ -113,12 +118,17 @@ export class SegmentWriter {
     this.#output.put(encodeSegmentHeader(facts));
   }
 
-  /** The segment's size if it were finished now: for the decision to start another one. */
+  /**
+   * The size that the segment would have if it were finished now. Callers use it to decide when to start another
+   * segment.
+   */
   get bytes(): number {
     return alignUp(this.#output.position + this.#footer.bytes + TAIL_BYTES, PAGE_BYTES);
   }
 
-  /** Runs and chunks so far, both bounded by `limits`. */
+  /**
+   * The numbers of runs and chunks so far. Callers must keep them within `SEGMENT_RUNS_MAX` and `SEGMENT_CHUNKS_MAX`.
+   */
   get runs(): number {
     return this.#footer.runs;
   }
@@ -162,12 +172,15 @@ export class SegmentWriter {
     this.#done();
   }
 
-  /** Whether there is room for a chunk with so many bytes of body and trailer without waiting for a write. */
+  /** Whether the output has room, without waiting for a write, for a chunk whose body and trailer total `bytes`. */
   takesNow(bytes: number): boolean {
     return chunkBytes(bytes, 0) <= this.#output.room;
   }
 
-  /** The same without a promise, which a chunk of 3 KiB would notice: `takesNow` said that there is room. */
+  /**
+   * As `addGathered`, but synchronous, because a promise is a noticeable cost for a chunk of 3 KiB. `takesNow` must
+   * have returned true.
+   */
   addGatheredNow(chunk: ChunkFacts): void {
     const run = this.#take();
     this.#output.put(this.#build(run, chunk));
@@ -175,8 +188,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Adds a chunk as another segment holds it, verified by whoever read it. With `base`, the first offset of its run
-   * there, a relative chunk becomes absolute; its body stays as it is.
+   * Copies a chunk of another segment, which the caller has verified. If the chunk is relative and `base` is given, the
+   * writer adds `base` to the offsets in the header, so that the copy is no longer relative. The body is never changed.
    */
   async addStoredChunk({ bytes, contentChecksum }: StoredContent, base?: number): Promise<void> {
     const run = this.#take();
@@ -229,7 +242,7 @@ export class SegmentWriter {
     await this.#output.finish();
     const bytes = await this.#sink.commit();
     assert(bytes === this.#output.position, 'the object store kept what it was given');
-    // Unless `abort` came in between, which gave it back.
+    // If `abort` was called meanwhile, it has already given the memory back.
     if (this.#state === 'busy') giveBackChunkMemory(this.memory);
     this.#state = 'ended';
     const written = this.#footer;
@@ -242,7 +255,7 @@ export class SegmentWriter {
     };
   }
 
-  /** Leaves nothing behind. Allowed at any time; never rejects. */
+  /** Discards the unfinished object. It may be called at any time, and never rejects. */
   async abort(): Promise<void> {
     if (this.#state === 'ended') return;
     this.#state = 'ended';
@@ -251,7 +264,10 @@ export class SegmentWriter {
     await this.#sink.abort();
   }
 
-  /** The open run, with the writer marked busy until the call has done its work: an error leaves it so. */
+  /**
+   * Marks the writer as busy, and returns the open run. A call that fails leaves the writer busy, which refuses later
+   * calls.
+   */
   #take(): RunTotals {
     assert(this.#state === 'open', 'one call at a time, and none after an error');
     assert(this.#run !== undefined, 'chunks lie in runs');
@@ -259,7 +275,10 @@ export class SegmentWriter {
     return this.#run;
   }
 
-  /** Puts the gathered chunk together, and counts it. Returns its bytes, which lie in `memory`. */
+  /**
+   * Builds the gathered chunk, and adds it to the run's totals and the chunk index. Returns its bytes, which lie in
+   * `memory`.
+   */
   #build(run: RunTotals, chunk: ChunkFacts): Uint8Array {
     const { memory } = this;
     const { trailer = NO_BYTES } = chunk;
@@ -304,12 +323,14 @@ export class SegmentWriter {
     this.#footer.addChunk(position, header.firstOffset, run.latestTimestamp, checksum);
   }
 
-  /** Unless `abort` came in between. */
+  /** Allows the next call, unless `abort` was called meanwhile. */
   #done(): void {
     if (this.#state === 'busy') this.#state = 'open';
   }
 
-  /** Copies without waiting when there is room for all `parts`. */
+  /**
+   * Adds a chunk that consists of `parts` to the index and the output. It waits only if the output lacks room for them.
+   */
   async #append(run: RunTotals, header: ChunkHeader, checksum: bigint, parts: readonly Uint8Array[]): Promise<void> {
     this.#count(run, header, checksum);
     if (chunkBytes(header.storedBytes, header.trailerBytes) <= this.#output.room) {
@@ -321,7 +342,10 @@ export class SegmentWriter {
   }
 }
 
-/** Writes the gathered body to `at`. A codec is taken only if it saves enough against the one that reads faster. */
+/**
+ * Writes the gathered body to `at`. Each codec that is slower to read is used only if it saves enough: LZ4 against no
+ * compression, and packing against the better of those two.
+ */
 function storeBody(
   memory: ChunkMemory,
   at: number,

@@ -1,6 +1,7 @@
 /**
- * Indexes the records that a store with a WAL holds as a feed is declared. Appends go on meanwhile: the tap gathers
- * their entries, which follow those of the older records.
+ * Indexes the records that already exist when a feed is declared in a store with a WAL. Appends go on meanwhile. The
+ * feed is *deferred* in the tap, which means that the tap collects the new entries in memory instead of writing them.
+ * They are written after the entries of the older records.
  */
 import type { TappedFeed } from '../../append/feed-tap.ts';
 import type { Lane } from '../../append/lane.ts';
@@ -22,7 +23,7 @@ export interface FeedWriter {
   flushOwn(): Promise<void>;
 }
 
-/** `feed` is deferred. Resolves when it no longer is, and the entries so far are in segments. */
+/** `feed` must be deferred. Resolves when the tap writes the feed's pages itself, and the pages so far are flushed. */
 export async function backfill(context: StreamContext, writer: FeedWriter, feed: TappedFeed): Promise<void> {
   const { coordinator } = context;
   const { lane } = writer;
@@ -32,7 +33,7 @@ export async function backfill(context: StreamContext, writer: FeedWriter, feed:
   const listing = streamPages({ streams: (range) => userStreams(coordinator, range) }, { prefix: feed.prefix });
   for await (const streams of listing) {
     context.check();
-    // From then on the coordinator knows all records that the tap has not seen.
+    // After this one flush, the coordinator knows every record that was appended before the tap had the feed.
     await (flushed ??= writer.flushOwn());
     const questions = streams.map(({ streamId }) => ({ streamId, fromOffset: 0 }));
     const answers = await coordinator.findManyRuns(questions, ONE_RUN);
@@ -57,7 +58,8 @@ export async function backfill(context: StreamContext, writer: FeedWriter, feed:
     feed.isDeferred = false;
     return true;
   });
-  // These pages share no block with their records: a salvage or a read-only store could find the records without them.
+  // Flush the pages, because they are not in the same WAL blocks as their records. The salvage of a corrupt WAL, or a
+  // read-only store, could otherwise find the records without the pages.
   if (feed.index.nextOffset > 0) await writer.flushOwn();
 }
 
@@ -67,11 +69,11 @@ async function writeAll(lane: Lane, feed: TappedFeed, entries: FeedEntries): Pro
   }
 }
 
-/** The returned function writes until the ring is full, and says whether it is done. */
+/** Returns a function that writes pages until the ring is full, and returns whether it has written them all. */
 function pageWriter(lane: Lane, feed: TappedFeed, entries: FeedEntries, from: number, to: number): () => boolean {
   let next = from;
   return () => {
-    // This ends the open frame, whose entry may be the last to write.
+    // Closing the block ends the frame that appends are filling. The tap adds a frame's entry only when it ends.
     lane.close();
     for (; next < Math.min(to, entries.length); next += PAGE_ENTRIES_MAX) {
       if (!lane.feeds.writePage(feed, pageAt(entries, next))) return false;
@@ -80,7 +82,7 @@ function pageWriter(lane: Lane, feed: TappedFeed, entries: FeedEntries, from: nu
   };
 }
 
-/** Where each stream ended before its first append that the tap has seen. */
+/** Finds each stream's first entry in the tap. The records below that entry's offset are left to the backfill. */
 class FirstEntries {
   readonly #entries: FeedEntries;
   readonly #indexes = new Map<number, number>();

@@ -1,4 +1,4 @@
-/** Where the readers of a feed get its pages. */
+/** The interface through which readers get a feed's pages, and its implementation over the index stream. */
 import { required } from '../../base/assert.ts';
 import { alignUp } from '../../base/bytes.ts';
 import { lru } from '../../base/lru.ts';
@@ -9,37 +9,44 @@ import type { FeedPage } from '../../record/feed-page.ts';
 import { rangeOf, RangeWatch } from '../../stream/stream-range.ts';
 import type { Stream } from '../../stream/stream.ts';
 
-/** How far the index is read for a reader that has used up what was decoded ahead for it. */
+/** A reader that has used up its pages in `PagesAhead` reads ahead until it reaches one of these three limits. */
 const AHEAD_BYTES: number = 256 * KIB;
 const AHEAD_PAGES = 4_096;
-/** Each may take a request. */
+/** Batches are limited because each may cost a request to the object store. */
 const AHEAD_BATCHES = 16;
 const STRETCHES_MAX = 16;
 
 export interface FoundPages {
-  /** Ascending. The first may begin below the asked position. Positions that no page covers have no record. */
+  /**
+   * In ascending order. The first may begin below the requested position. Positions that no page covers have no record.
+   */
   readonly pages: readonly FeedPage[];
-  /** Where to ask next. It is the asked position only at the end of the feed. */
+  /** The position to request next. It equals the requested position only at the end of the feed. */
   readonly nextPosition: number;
 }
 
 export interface IndexWatch {
-  /** As `FeedIndex.end`. If the feed does not have `position` yet, `changed` is called when it may. */
+  /**
+   * As `FeedIndex.end`. If the feed does not have `position` yet, the watch calls `changed` when that may have changed.
+   */
   end(position: number): Promise<number>;
   close(): void;
 }
 
-/** Shows durable positions only, and all that were acknowledged before the call. */
+/** An index shows only durable positions, and includes every append that was acknowledged before the call. */
 export interface FeedIndex {
-  /** One past the last position. A standby that has yet to replay `position` reports an outage. */
+  /** Returns one past the last position. If a standby has yet to replay `position`, the call fails as in an outage. */
   end(position?: number): Promise<number>;
-  /** Stops soon after the pages hold `maxBytes`. */
+  /** Returns the pages from `fromPosition` on, and stops soon after their size reaches `maxBytes`. */
   pages(fromPosition: number, maxBytes: number): Promise<FoundPages>;
-  /** `changed` is also called when the feed can no longer be read. It must only take note. */
+  /**
+   * Watches for new positions. `changed` is also called when the feed can no longer be read. It must do no more than
+   * set a flag or wake a reader.
+   */
   watch(changed: () => void): IndexWatch;
 }
 
-/** The pages that are records of the stream `index`. */
+/** Reads the pages from the stream `index` alone, without a journal. */
 export function storedIndex(index: Stream, pagesAhead: PagesAhead): FeedIndex {
   return {
     end: async (position) => (await rangeOf(index, position)).durableOffset,
@@ -74,13 +81,16 @@ async function findPages(index: Stream, pagesAhead: PagesAhead, from: number, ma
   }
 }
 
-/** Whole batches, with `minBytes` of pages unless the index ends first. */
+/**
+ * Reads whole batches of the index until it has `minBytes` of pages or the index ends, and further with `readsAhead`.
+ */
 async function readPages(index: Stream, from: number, minBytes: number, readsAhead: boolean): Promise<FoundPages> {
   const pages: FeedPage[] = [];
   let nextPosition = from;
   let bytes = 0;
   let batches = 0;
-  // Only the cursor knows how far there is no page: another lookup may be answered by another server.
+  // Take the index's end from this read. A separate lookup could reach a database server that is further ahead, and the
+  // reader would then mistake the positions between the two ends for a gap.
   const ended = (offset: number): void => void (nextPosition = offset);
   const readBytes = Math.min(MIB, alignUp(2 * minBytes, 16 * KIB));
   const target = { streamId: index.streamId, name: index.name, readBytes, ended };
@@ -98,20 +108,23 @@ async function readPages(index: Stream, from: number, minBytes: number, readsAhe
       if (!readsAhead || bytes >= AHEAD_BYTES || pages.length >= AHEAD_PAGES || ++batches > AHEAD_BATCHES) break;
     }
   } catch (error) {
-    // What lies beyond the wanted pages fails the read that wants it.
+    // An error while only reading ahead is ignored. The later read that needs those pages will meet it again.
     if (bytes < minBytes) throw error;
   }
   return { pages, nextPosition };
 }
 
-/** All pages of an index from a position up to the last of them. */
+/** The consecutive pages of one index that a read from the position `from` returned. */
 interface Stretch {
   readonly streamId: number;
   readonly from: number;
   readonly pages: readonly FeedPage[];
 }
 
-/** Pages that were decoded before a reader asked for them. */
+/**
+ * Caches pages that were decoded before a reader asked for them, so that short reads do not each decode the same chunk.
+ * Pruning needs no invalidation: an outdated page only has dead entries, which readers skip anyway.
+ */
 export class PagesAhead {
   readonly #stretches = lru<Stretch, true>(STRETCHES_MAX);
 
@@ -119,7 +132,10 @@ export class PagesAhead {
     this.#stretches.set({ streamId, from, pages }, true);
   }
 
-  /** The pages from `position` on: none at the very end of a stretch, and `undefined` outside all. */
+  /**
+   * Returns the cached pages from `position` on. The list is empty if `position` is exactly the end of a stretch, and
+   * the result is `undefined` if no stretch reaches `position`.
+   */
   from(streamId: number, position: number): readonly FeedPage[] | undefined {
     let found: FeedPage[] | undefined;
     for (const stretch of this.#stretches.keys()) {

@@ -1,6 +1,8 @@
 /**
- * Moves the journals of feeds into their indexes, whether or not compaction runs. A step needs no lease: its run must
- * start at the index's high watermark, so of two processes that move the same pages only one can commit.
+ * Moves the pages of feeds from their journals into segments of their indexes, even if compaction is off. A journal is
+ * moved in *steps* of one segment each. A step needs no lease, because the coordinator accepts its run only if that
+ * starts where the index ends. Of two processes that move the same pages, one commits, and the other's segment becomes
+ * garbage.
  */
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
@@ -18,12 +20,12 @@ import type { ObjectStore } from '../../object/object-store.ts';
 import { isOutage, retryIf } from '../../object/retry.ts';
 
 const INTERVAL = 10_000;
-/** A journal is due with so many pages or bytes. A step takes no more pages once it has these bytes. */
+/** A journal is due to be moved when it reaches either size. `bytes` also limits what one step takes. */
 export const JOURNAL_DUE: Omit<JournalSize, 'streamId'> = { pages: 1_024, bytes: 256 * KIB };
-/** A journal of so many times that size, which cannot be moved, is worth a warning. */
+/** millrace warns if a move fails when the journal has reached this multiple of `JOURNAL_DUE`. */
 const OVERDUE_FACTOR = 16;
 const CLOSING_TIME = 2_000;
-/** Of `moveAll` during an outage, and the milliseconds between them. */
+/** How often `moveAll` tries during an outage, and its first and longest pause in milliseconds. */
 const ATTEMPTS_MAX = 5;
 const RETRY_FIRST = 50;
 const RETRY_MAX = 1_000;
@@ -34,7 +36,7 @@ export interface JournalMoveParts {
   readonly storeId: Uint8Array;
   readonly background: Background;
   readonly room: Pick<Room, 'isFull'>;
-  /** Rejects unless `objects` is the right place for an index. */
+  /** Rejects unless `objects` is the object store in which this store's segments belong. */
   readonly admit: () => Promise<void>;
 }
 
@@ -52,14 +54,17 @@ export class JournalMoves {
     this.#task.every(INTERVAL, (signal) => this.#round(false, signal));
   }
 
-  /** Moves what the journals hold now, however little. `signal` ends it between two steps. */
+  /** Moves the journals even if they are not due. `signal` stops the work between two steps. */
   async moveAll(signal?: AbortSignal): Promise<void> {
     const { timers } = this.#parts.background;
     const pause = (failures: number): Promise<void> => timers.sleep(backoff(failures - 1, RETRY_FIRST, RETRY_MAX));
     await retryIf(isOutage, ATTEMPTS_MAX, () => this.#task.run(() => this.#round(true, signal)), pause);
   }
 
-  /** The last round is for stores whose processes all end before the interval. Takes two seconds at most. */
+  /**
+   * Stops the timer. With `withLast` it runs one more round, for at most two seconds, because a store whose processes
+   * all exit within `INTERVAL` would otherwise never move a journal.
+   */
   stop(withLast: boolean): Promise<void> {
     this.#task.stop();
     const last = (late: AbortSignal): Promise<void> =>
@@ -67,7 +72,7 @@ export class JournalMoves {
     return this.#parts.background.finish(last, CLOSING_TIME);
   }
 
-  /** One feed's failure does not hold up the others, unless it is an outage. */
+  /** Moves the due journals, or all with `takesRest`. If one feed fails, the round goes on, except in an outage. */
   async #round(takesRest: boolean, signal?: AbortSignal): Promise<void> {
     const { coordinator, room } = this.#parts;
     const isOver = (): boolean => (takesRest && this.#task.signal.aborted) || signal?.aborted === true;
@@ -75,7 +80,8 @@ export class JournalMoves {
     for (const size of isOver() ? [] : await coordinator.journalSizes()) {
       if (!takesRest && shareOfDue(size) < 1) continue;
       try {
-        // Under steady appends there is always more. A full disk takes no appends, and its room is for reclaiming.
+        // Move only the size seen at the start, because steady appends would never let the loop end. Stop on a full
+        // disk: journals do not grow then, and the remaining space is needed for the work that frees space.
         for (let left = size.bytes; left > 0 && !isOver() && !room.isFull(); left -= JOURNAL_DUE.bytes) {
           await this.#step(size.streamId, takesRest);
         }
@@ -95,7 +101,7 @@ export class JournalMoves {
     const { firstPosition } = await coordinator.feedJournal(streamId, 0, 0);
     const journal = await coordinator.feedJournal(streamId, firstPosition, JOURNAL_DUE.bytes);
     const bytes = journal.pages.reduce((sum, page) => sum + page.bytes.length, 0);
-    // Another process may have been faster.
+    // Check the size again, because another process may have moved the pages meanwhile.
     if (takesRest ? bytes > 0 : shareOfDue({ pages: journal.pages.length, bytes }) >= 1)
       await this.#store(streamId, journal);
   }
@@ -107,7 +113,8 @@ export class JournalMoves {
       const facts = { storeId, objectKey, createdAt: Math.floor(background.clock.now()) };
       await coordinator.commitObject(await writeJournalSegment(objects, facts, streamId, journal));
     } catch (error) {
-      // This leaves alone a commit whose answer was lost. If it fails too, the reservation ends by itself.
+      // The abort has no effect if the commit succeeded and only its answer was lost. If the abort fails too, the
+      // reservation of the key expires.
       await coordinator.abortObject(objectKey).catch(() => undefined);
       if (!isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) throw lostUploadAsOutage(error);
     }

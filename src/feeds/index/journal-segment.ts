@@ -15,7 +15,7 @@ import { SegmentWriter } from '../../segment/writer.ts';
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { writtenPage: 16, readPage: 1, readByte: 1 / 32 };
 
-/** `journal` has pages from its first position on. Returns what to commit. */
+/** `journal` must hold the pages from its `firstPosition` on. Returns the segment's description for `commitObject`. */
 export async function writeJournalSegment(
   objects: ObjectStore,
   facts: { readonly storeId: Uint8Array; readonly objectKey: string; readonly createdAt: number },
@@ -47,7 +47,9 @@ export async function writeJournalSegment(
   }
 }
 
-/** A missing page would shift all later positions. */
+/**
+ * Decodes the journal's entries. Throws if they do not add up, because a missing page would shift all later positions.
+ */
 async function entriesOf({ firstPosition, pages }: FeedJournal, streamId: number): Promise<FeedEntries> {
   const entries = new FeedEntries();
   let position = firstPosition;

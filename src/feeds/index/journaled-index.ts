@@ -1,4 +1,7 @@
-/** The pages of a feed in a diskless or read-only store: those of its index, and then those of its journal. */
+/**
+ * Reads a feed's pages in a store without a WAL: the older ones from the index stream, and the newest from the journal.
+ * Commits to one journal take turns, because positions from a database sequence could become visible out of order.
+ */
 import { onAbort } from '../../base/abort-listeners.ts';
 import type { FeedCoordinator, FeedJournal } from '../../coordinator/feeds.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -28,7 +31,7 @@ export class JournaledIndex implements FeedIndex {
   #isLooking = false;
   #isLookDue = false;
 
-  /** `stored` has the pages that are records of `index`. */
+  /** `stored` reads the pages that have been moved into the stream `index`. */
   constructor(index: Stream, stored: FeedIndex, coordinator: FeedCoordinator) {
     this.#index = index;
     this.#stored = stored;
@@ -39,7 +42,9 @@ export class JournaledIndex implements FeedIndex {
     return (await this.#journal(position, 0)).nextPosition;
   }
 
-  /** The journal is asked first: what a move has taken from it is in the index by then. */
+  /**
+   * Asks the journal first, so that a concurrent move hides no page: what has left the journal is in the index by then.
+   */
   async pages(from: number, maxBytes: number): Promise<FoundPages> {
     if (from >= this.#moved) {
       const { firstPosition, pages } = await this.#journal(from, Math.max(1, maxBytes));
@@ -47,7 +52,7 @@ export class JournaledIndex implements FeedIndex {
     }
     const found = await this.#stored.pages(from, maxBytes);
     if (found.nextPosition > from) return found;
-    // A standby that is further behind has answered. This is not the end of the feed.
+    // The index lacks pages that have left the journal, so a lagging standby has answered. The feed does not end here.
     this.#moved = 0;
     throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', `the coordinator has not caught up with position ${from}`);
   }
@@ -60,7 +65,7 @@ export class JournaledIndex implements FeedIndex {
       this.#unfollowCommits = context.follow(ANY_COMMIT, new Listener(() => void this.#look()));
     return {
       end: async (position) => {
-        // Before the question, so that no commit falls between the answer and the waiting.
+        // Register before asking for the end, so that a commit just after the answer still wakes this watch.
         if (undo.length > 0) this.#waiting.set(listener, position);
         const end = await this.end(position);
         if (end > position) this.#waiting.delete(listener);
@@ -74,7 +79,10 @@ export class JournaledIndex implements FeedIndex {
     };
   }
 
-  /** One question at a time for all who wait. If it fails, they meet the error in questions of their own. */
+  /**
+   * After a commit, asks once for the feed's end on behalf of all watches, and wakes those whose position now exists.
+   * If the query fails, it wakes them all, and each meets the error in its own query.
+   */
   async #look(): Promise<void> {
     this.#isLookDue = true;
     if (this.#isLooking) return;

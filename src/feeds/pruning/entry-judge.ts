@@ -1,6 +1,6 @@
 /**
- * Finds the dead entries of a feed's index: those that have lost all of their records. Only committed state counts, so
- * no crash revives a dead entry, and a verdict holds however late it is used.
+ * Judges which entries of a feed's index are dead. It looks only at committed state, so no crash can bring a dead
+ * entry's records back, and a verdict stays true however late it is used.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { required } from '../../base/assert.ts';
@@ -14,7 +14,7 @@ import { readEntries } from '../../record/feed-page.ts';
 import type { RecordBatch } from '../../record/record-batch.ts';
 import type { SegmentFooter } from '../../segment/footer.ts';
 
-/** How the store's thread reads segments. */
+/** The functions with which pruning reads segments on the store's thread. */
 export interface RunAccess {
   scan(run: FoundRun, from: number, options?: { readonly readBytes?: number }): AsyncIterable<RecordBatch>;
   footer(objectKey: string, keep: boolean): Promise<SegmentFooter>;
@@ -23,7 +23,7 @@ export interface RunAccess {
 export interface Judging {
   readonly coordinator: Coordinator;
   readonly segments: RunAccess;
-  /** As a `Slicer`'s, and throws when the work is to end. */
+  /** Counts work, and returns a pause to await when one is due. Throws if the pruning was cancelled. */
   readonly spend: (work: number) => Promise<void> | undefined;
 }
 
@@ -42,7 +42,7 @@ const SOME_RUNS: FindLimits = { maxRuns: 8, maxBytes: Number.MAX_SAFE_INTEGER };
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { groupedEntry: 0.25, judgedEntry: 0.5, question: 8, chunk: 128, byte: 1 / 256 };
 
-/** Adds the entries of the pages as they are stored, without the gaps. */
+/** Adds the entries of `pages` to `entries` in their stored order, and leaves out gaps. */
 export function addEntries(pages: RecordBatch, entries: Entry[]): void {
   const add = (streamId: number, firstOffset: number, count: number, epoch: number): void => {
     if (!isGap(streamId)) entries.push({ streamId, firstOffset, count, epoch, isDead: false, lost: 0 });
@@ -52,7 +52,7 @@ export function addEntries(pages: RecordBatch, entries: Entry[]): void {
   }
 }
 
-/** Sets `isDead` and `lost`. */
+/** Sets `isDead` and `lost` in each entry. */
 export async function judgeEntries(judging: Judging, entries: readonly Entry[]): Promise<void> {
   const byStream = new Map<number, [Entry, ...Entry[]]>();
   for (const entry of entries) {
@@ -82,7 +82,9 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
   }
 }
 
-/** The entry of an expired tombstone stays while it has a marker, so that consumers can be told when they pass it. */
+/**
+ * Keeps an entry alive while an expiry marker points into it, so that consumers who pass the entry can still be told.
+ */
 async function keepExpiries({ coordinator, spend }: Judging, entries: readonly Entry[]): Promise<void> {
   const emptied = entries.filter(({ isDead, lost, count }) => isDead && lost < count);
   if (emptied[0] === undefined) return;
@@ -93,7 +95,10 @@ async function keepExpiries({ coordinator, spend }: Judging, entries: readonly E
   }
 }
 
-/** The first chunk of the run with records that reaches beyond `from`. The job that takes a corrupt run reports it. */
+/**
+ * Returns the run's first batch of records that reaches `from` or beyond. A corrupt or missing run gives `'unreadable'`
+ * rather than an error, because the compaction job that reads the run will report it.
+ */
 export async function chunkFrom(
   { segments, spend }: Judging,
   run: FoundRun,
@@ -116,19 +121,22 @@ export function isUnreadable(error: unknown): boolean {
   return codes.some((code) => isMillraceError(error, code));
 }
 
-/** What a stream holds of the offsets from `from` up to `to`. */
+/** The result of reading a stream's offsets [`from`, `to`), which is kept for the following entries. */
 interface ReadSpan {
   readonly from: number;
   readonly to: number;
   readonly records: Awaited<ReturnType<typeof chunkFrom>>;
 }
 
-/** Follows one stream through its entries, whose offsets ascend except after a truncation. */
+/**
+ * Checks, entry after entry, whether one stream still has records for it. It reuses the last lookup and the last chunk,
+ * because the offsets of the entries ascend, except after a truncation.
+ */
 class StoredRecords {
   readonly #judging: Judging;
-  /** Absent once the stream is deleted. */
+  /** The coordinator's latest answer, or `undefined` if the stream is deleted. */
   #found: FoundRuns | undefined;
-  /** Always of a run of `#found`. */
+  /** The last chunk that was read. It belongs to a run in `#found`, and is forgotten when `#found` changes. */
   #span: ReadSpan | undefined;
 
   constructor(judging: Judging, found: FoundRuns | undefined) {
@@ -144,7 +152,7 @@ class StoredRecords {
     const end = firstOffset + count;
     for (let next = firstOffset; this.#found !== undefined;) {
       const found = this.#found;
-      // Until its truncation is committed, the runs hold other records at the entry's offsets.
+      // The entry was made after a truncation that is not committed yet, so the runs say nothing about its records.
       if (found.epoch < epoch) return true;
       const offset = Math.max(next, found.firstOffset);
       if (offset >= end) return false;

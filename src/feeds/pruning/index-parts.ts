@@ -1,4 +1,4 @@
-/** Divides a feed's index into parts that one job can take, and finds out how much of them is dead. */
+/** Divides a feed's index into *parts*, each small enough for one compaction job, and finds their dead entries. */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { SeededRandom } from '../../base/random.ts';
 import { PAGE_RUNS } from '../../coordinator/run-pages.ts';
@@ -9,23 +9,25 @@ import { runName } from '../../compaction/common/tracking-runs.ts';
 import { addEntries, chunkFrom, type Entry, isUnreadable, judgeEntries, type Judging } from './entry-judge.ts';
 import type { DeadEntries, Verdicts } from '../../compaction/rewrite/page-rewriter.ts';
 
-/** All runs that the index has in some objects. */
+/** A group of objects, by their `keys`, with all the runs that the index has in them. */
 export interface IndexPart {
   readonly keys: string[];
   readonly runs: FoundRun[];
   bytes: number;
-  /** Its entries among those that `sampleIndex` has judged. */
+  /** The entries of this part that `sampleIndex` has picked and judged. */
   readonly sample: Entry[];
 }
 
 const SAMPLE = { places: 32, entriesEach: 8 };
-/** About 10 MiB of heap. A stream is looked up once for all of its entries among so many. */
+/** This many entries are judged together, with one lookup for each of their streams. They take about 10 MiB of heap. */
 const ENTRIES_AT_ONCE = 65_536;
 const ENTRY_BYTES_MIN = 4;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { question: 8, run: 2, batch: 64, byte: 1 / 32 };
 
-/** In the order of positions. An object that holds more than `maxBytes` of the index stands alone. */
+/**
+ * Returns the parts in the order of positions. An object with more than `maxBytes` of the index is a part by itself.
+ */
 export async function indexParts(
   { coordinator, spend }: Judging,
   streamId: number,
@@ -55,7 +57,10 @@ export async function indexParts(
   return parts;
 }
 
-/** Fills the samples with a fixed number of entries from all over the index's bytes, and judges them. */
+/**
+ * Picks a fixed number of entries, spread evenly over the index's bytes, judges them, and adds each to its part's
+ * `sample`.
+ */
 export async function sampleIndex(judging: Judging, parts: readonly IndexPart[]): Promise<void> {
   const runs = parts.flatMap((part) => part.runs.filter(({ records }) => records > 0).map((run) => ({ part, run })));
   const bytes = runs.reduce((sum, { run }) => sum + run.byteLength, 0);
@@ -85,7 +90,9 @@ export async function sampleIndex(judging: Judging, parts: readonly IndexPart[])
   await judgeEntries(judging, sample);
 }
 
-/** One footer at a time, for each may take megabytes. */
+/**
+ * Returns the first offset of each chunk. It reads one segment's footer at a time, because a footer may take megabytes.
+ */
 async function chunkStarts(
   { segments, spend }: Judging,
   chunks: readonly { run: FoundRun; chunk: number }[],
@@ -105,7 +112,7 @@ function unlessUnreadable(error: unknown): undefined {
   throw error;
 }
 
-/** Judges every entry of the runs. Runs without a dead one are left out. */
+/** Judges every entry of the runs, and returns the verdicts for the runs that have a dead entry. */
 export async function findDeadEntries(judging: Judging, runs: readonly FoundRun[]): Promise<DeadEntries> {
   const dead = new Map<string, Verdicts>();
   let waiting: { readonly run: FoundRun; readonly ordinal: number; readonly from: number; readonly to: number }[] = [];

@@ -1,6 +1,13 @@
 /**
- * Has the dead entries taken out of the indexes of feeds. A sample tells when that is due, so nothing has to be counted
- * as records are removed, or remembered over a restart.
+ * Starts the compaction jobs that turn dead entries into gaps. A sample of each index tells when that is due, so the
+ * store need not count removed records, or remember anything over a restart. A *part* is a group of the index's objects
+ * that one job rewrites.
+ *
+ * A job writes a plain gap for lost positions, and a quiet gap for the others. Between two live entries it keeps only
+ * the first and the last lost position, which still tells exactly whether a consumer has missed anything before its
+ * next record. A cause for each position would keep the index from shrinking where expiring and compacted streams
+ * interleave. It is the quiet gap that carries a flag, so that losing the flag causes a needless report and never hides
+ * a loss.
  */
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { Slicer } from '../../base/slices.ts';
@@ -16,7 +23,7 @@ import type { CompactionView } from '../../compaction/view/view.ts';
 import type { Judging, RunAccess } from './entry-judge.ts';
 import { findDeadEntries, type IndexPart, indexParts, sampleIndex } from './index-parts.ts';
 
-/** What an interruption wastes, unless one object holds more of an index. */
+/** The usual limit of a part, which bounds the work that an interruption wastes. A part of one object may be larger. */
 const PART_BYTES: number = 4 * MIB;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { attempt: 8 };
@@ -26,7 +33,10 @@ export class IndexPruner implements Pruner {
   readonly #segments: RunAccess;
   #background: Promise<void> | undefined;
   #lookedAt = -Infinity;
-  /** What the store was like before the last pass, if that left nothing undone. */
+  /**
+   * A summary of the store's objects before the last pass, if that pass finished its work. No pass starts until it
+   * changes.
+   */
   #settledState: string | undefined;
 
   constructor(parts: PrunerHost, segments: RunAccess) {
@@ -34,7 +44,10 @@ export class IndexPruner implements Pruner {
     this.#segments = segments;
   }
 
-  /** Starts a pass if it is time and the store has changed. It runs beside the rounds, which have deadlines to meet. */
+  /**
+   * Starts a pass if one is due and the store has changed. The pass runs in the background, so that it does not delay
+   * the rounds of compaction, which have deadlines to meet.
+   */
   tend({ now, objects, streams }: CompactionView, pruning: Pruning): void {
     const isEarly = now >= this.#lookedAt && now < this.#lookedAt + this.#parts.settings.maxFirstGenerationAge;
     if (isEarly || this.#background !== undefined || objects.length === 0) return;
@@ -52,7 +65,7 @@ export class IndexPruner implements Pruner {
     await this.#background;
   }
 
-  /** One pass over all feeds. Never rejects; `planned` counts what it left undone. */
+  /** Runs one pass over all feeds. It never rejects. `planned` in the result counts the work that it left undone. */
   async prune(pruning: Pruning): Promise<Round> {
     return new Pass(this.#parts, this.#segments, pruning).run();
   }
@@ -64,7 +77,10 @@ class Pass {
   readonly #judging: Judging;
   readonly #round = { planned: 0, reports: [] as JobReport[], errors: [] as MillraceError[] };
   readonly #slicer = new Slicer();
-  /** All who work side by side wait for it: otherwise each would take a slice in every turn of the event loop. */
+  /**
+   * The pause that all concurrent lookups share. With a pause each, they would together hold up the event loop for
+   * long.
+   */
   #pause: Promise<void> | undefined;
 
   constructor(parts: PrunerHost, segments: RunAccess, pruning: Pruning) {
@@ -81,7 +97,10 @@ class Pass {
     return this.#round;
   }
 
-  /** The deadest come first, so that processes which are too short for a whole pass do not all repeat its start. */
+  /**
+   * Returns the parts to prune, those with the largest share of dead entries first. Processes that exit before a pass
+   * ends would otherwise all repeat the same first parts.
+   */
   async #dueParts(streamId: number): Promise<IndexPart[]> {
     const { settings, limits } = this.#parts;
     const maxBytes = Math.min(PART_BYTES, settings.maxBytes);
@@ -115,7 +134,10 @@ class Pass {
     else this.#round.reports.push(report);
   }
 
-  /** Objects are not leased while their entries are judged. What other jobs have moved is left to the next pass. */
+  /**
+   * Returns the keys whose objects are still in use. Judging takes no lease, so other jobs may have replaced some
+   * objects. Their entries are left to the next pass.
+   */
   async #committed(keys: readonly string[]): Promise<string[]> {
     const classes = await this.#parts.coordinator.classifyKeys(keys);
     const committed = keys.filter((_, at) => classes[at] === 'committed');
@@ -123,7 +145,10 @@ class Pass {
     return committed;
   }
 
-  /** A failure costs only its own feed or part. */
+  /**
+   * Runs `work`. If that fails, it notes the error and returns `undefined`, so that the pass goes on to the next part
+   * or feed.
+   */
   async #attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
     try {
       await this.#spend(WORK.attempt);

@@ -1,4 +1,4 @@
-/** Reads a feed, window by window: the records that the entries of its index point at, as far as they still exist. */
+/** The loop of a feed's reader: it finds the start, loads window after window, and hands out their records. */
 import { READ_COST } from '../../base/loop-share.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { checkOffset, outOfRange } from '../../errors/offset-checks.ts';
@@ -23,9 +23,9 @@ import { WindowPlan } from './window-plan.ts';
 import { WindowSize } from './window-size.ts';
 import type { Spill } from '../spill/spill.ts';
 
-/** What handing out a record costs besides its bytes, as `READ_COST`. */
+/** The cost of handing out a record, besides its bytes, in the units of `READ_COST`. Readers pause by these costs. */
 const RECORD_COST = 128;
-/** The same for planning a slot. */
+/** The cost of planning one slot, in the same units. */
 const SLOT_COST = 4;
 
 export interface ReadFeed extends ToldFeed {
@@ -36,13 +36,19 @@ export interface ReadFeed extends ToldFeed {
   /** Throws `error` as users should see it. */
   fail(error: unknown): never;
   storedPosition(reference: string): Promise<number | undefined>;
-  /** Told that the reader is given records up to `nextPosition`. */
+  /** Called before a batch is handed out. All positions below `nextPosition` are then known to exist. */
   reached(nextPosition: number): void;
-  /** Whether a filtered reading that has spent `passedBytes` on other records ends early, at `position`. */
+  /**
+   * Decides whether a filtered read ends early at `position`, after it has spent `passedBytes` on records that do not
+   * match.
+   */
   readonly givesUp?: ((position: number, passedBytes: number) => boolean) | undefined;
 }
 
-/** Each window that it yields is a batch, which the reader must take before it asks for the next. */
+/**
+ * The iterator yields the same window once for each batch in it. The caller must take the batch's records before it
+ * asks for the next batch.
+ */
 export function readFeed(
   context: StreamContext,
   feed: ReadFeed,
@@ -53,7 +59,7 @@ export function readFeed(
   const settings = { from, to, limit, follow, onCaughtUp, signal, filter: ReadFilter.of(options) };
   const read = (halt: Halt): Steps<SkippingWindow> =>
     stepsOf(new FeedCursor(context, feed, settings, halt, missed).batches());
-  // The cursor applies the limit, because a batch may end early.
+  // `FeedCursor` counts the limit instead of the iterator, because a removal can shorten a batch after it was yielded.
   return new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal);
 }
 
@@ -72,7 +78,7 @@ class FeedCursor {
   readonly #names = new Map<number, string>();
   #position = 0;
   #left: number;
-  /** Spent on records that the filter has passed over. */
+  /** The bytes spent on records that the filter has rejected. */
   #passedBytes = 0;
   #hasGivenUp = false;
   /** Whether `onCaughtUp` was called since the last record or gap. */
@@ -93,7 +99,7 @@ class FeedCursor {
     const { from, to, follow, signal } = this.#settings;
     const forget = follow ? interruptAtEnd(this.#context.closing, signal, this.#halt) : undefined;
     try {
-      // After an outage, the end would lie behind the records that were committed meanwhile.
+      // `from: 'next'` fails in an outage. If it waited, it would start after the records committed during the wait.
       this.#position = await this.#persist(() => this.#start(), follow && from !== 'next');
       while (this.#left > 0 && this.#position < to && !this.#hasGivenUp) {
         const end = await this.#persist(() => this.#lookForEnd());
@@ -112,7 +118,10 @@ class FeedCursor {
     }
   }
 
-  /** It releases the window in no `finally`: a reading that was interrupted still hands out the rest of its batch. */
+  /**
+   * Loads one window and yields its batches. The window is deliberately not released in a `finally`, because the caller
+   * may still take the rest of the current batch after this generator was interrupted.
+   */
   async *#serveWindow(feedEnd: number): AsyncGenerator<SkippingWindow, void> {
     const { loopShare } = this.#context;
     const window = await this.#load(feedEnd);
@@ -160,7 +169,8 @@ class FeedCursor {
     checkOffset(from, 'position');
     await this.#missed?.beginAtPosition(this.#feed);
     const end = from === 0 ? 0 : await index.end();
-    // Asked for a position that it has yet to replay, a standby reports an outage.
+    // `from` lies beyond the end, unless a lagging standby gave that end. Asking for the page at `from` tells the two
+    // apart, because such a standby then reports an outage.
     if (from <= end || (await index.pages(from, 1)).nextPosition > from) return from;
     throw outOfRange(indexNameOf(this.#feed.name), from, end);
   }
@@ -210,7 +220,10 @@ class FeedCursor {
     return onCaughtUp();
   }
 
-  /** Repeats `step` when an object was replaced and, for a follower, through outages. */
+  /**
+   * Runs `step`, and repeats it if compaction has replaced an object that it read. With `waits`, it also waits out
+   * outages.
+   */
   async #persist<Result>(step: () => Promise<Result>, waits: boolean = this.#settings.follow): Promise<Result> {
     const lostObjects = new LostObjects(this.#context.coordinator);
     const retries = new OutageRetries(this.#context.outages, waits, this.#halt);

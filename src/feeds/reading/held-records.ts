@@ -1,9 +1,10 @@
 /**
- * The records of a window by slot, copied out of their frames and kept outside the heap. They arrive in any order.
- * When there are too many, the window ends earlier.
+ * Holds the loaded records of a window, by slot. Each is copied out of its frame into a *row* in a *slab*, a buffer
+ * outside the JavaScript heap. Records arrive in any order. If they exceed the limits, the window's later slots are
+ * dropped.
  *
- * A large window lives long enough to reach the old generation, where only a full collection would free it. So its
- * slabs serve the next window too, and a record is handed out as a copy.
+ * A large window lives long enough to reach V8's old generation, where only a full garbage collection would free it. So
+ * later windows reuse its slabs, and the application gets copies of the records.
  */
 import { markAsUntransferable } from 'node:worker_threads';
 import { bufferOver } from '../../base/buffer-over.ts';
@@ -16,16 +17,19 @@ import { NO_HEADERS, readHeaders } from '../../record/header-format.ts';
 import { contentBytes, type RecordContent } from '../../record/record-walk.ts';
 import type { FeedRecord } from '../read-options.ts';
 
-/** A row is these fields, the key field and the value. */
+/** The byte positions of a row's fields. `content` is the record's key, headers and value. */
 const ROW = { offset: 0, timestamp: 8, epoch: 16, strand: 20, keyWord: 24, valueBytes: 28, content: 32 } as const;
 const SLAB_BITS = 17;
 const SLAB_BYTES: number = 2 ** SLAB_BITS;
-/** Of the copies that share their memory. A record that the application keeps retains all of it. */
+/** The copies for the application share buffers of up to this size. One record that it keeps retains a whole buffer. */
 const COPIES_BYTES: number = 2 ** 16;
-/** Up to here a loop copies faster than two views can be made. */
+/** Up to this length, copying in a loop is faster than creating the views that `set` needs. */
 const LOOP_BYTES_MAX = 256;
 
-/** A class, because V8 would learn from the lasting slabs to make all of one literal in the old generation. */
+/**
+ * This is a class rather than an object literal. V8 would see that some objects from the literal live long, and would
+ * then allocate all of them in the old generation, even the short-lived ones.
+ */
 class Slab {
   readonly memory: ArrayBuffer;
   readonly view: DataView;
@@ -38,15 +42,17 @@ class Slab {
   }
 }
 
-/** Slab 0, so that no row has the address 0. */
+/** An empty slab that takes index 0, so that the address 0 can mean that a slot has no record. */
 const NO_SLAB: Slab = new Slab(0);
-/** Free slabs by their size. Held weakly: reused while readers catch up, collected after that. */
+/**
+ * Free slabs by size. The weak references let busy readers reuse them, and let the garbage collector free them later.
+ */
 const spares = new Map<number, WeakRef<Slab>[]>();
 
 export interface WindowLimits {
   readonly slots: number;
   readonly bytes: number;
-  /** That the reader still wants. */
+  /** The number of records that the reader still wants. */
   readonly records: number;
 }
 
@@ -54,17 +60,20 @@ export class HeldRecords {
   /** Slots from here on are left to the next window. */
   end: number;
   bytes: number = 0;
-  /** What the records that the filter has left out would have taken. */
+  /** The bytes that the records rejected by the filter would have taken. */
   passedBytes: number = 0;
   readonly filter: ReadFilter | undefined;
   #count = 0;
   readonly #limits: WindowLimits;
+  /**
+   * For each slot, the *address* of its row: the slab's index in the high bits, and the position in it in the low bits.
+   */
   readonly #addresses: Uint32Array;
   #slabs: Slab[] = [NO_SLAB];
-  /** Of the last slab. */
+  /** The used bytes and the usable bytes of the last slab. */
   #used = 0;
   #capacity = 0;
-  /** Where the next records are copied to, and how much of it is left. */
+  /** The buffer for the next copies that the application gets, and its free bytes. */
   #copies: Slab = NO_SLAB;
   #copiesLeft = 0;
 
@@ -75,13 +84,14 @@ export class HeldRecords {
     this.#addresses = new Uint32Array(slots);
   }
 
-  /** What a record takes, and at least 1. */
+  /** The mean memory of a held record, and at least 1. */
   get meanBytes(): number {
     return Math.max(1, this.bytes / Math.max(1, this.#count));
   }
 
   add(slot: number, strand: number, offset: number, epoch: number, source: DataView, place: RecordContent): void {
-    // After a flush, segments repeat what memory had. Counted twice, records would take more slabs than have addresses.
+    // After a flush, a run repeats records that the memtable has supplied. Storing them twice could take more slabs
+    // than an address can number.
     if (this.#addresses[slot] !== 0) return;
     const bytes = contentBytes(place);
     if (this.filter?.admits(source, place) === false) {
@@ -140,7 +150,7 @@ export class HeldRecords {
     };
   }
 
-  /** Lets other windows have the memory. No record may be asked for or added afterwards. */
+  /** Lets other windows reuse the slabs. No record may be read or added afterwards. */
   release(): void {
     giveUp(this.#slabs);
     releaseIfWorthIt(this.#addresses);
@@ -149,9 +159,10 @@ export class HeldRecords {
     this.end = 0;
   }
 
-  /** Returns where the copy begins in `#copies`. */
+  /** Copies a record's content into `#copies`, and returns its position there. */
   #copyOut(slab: DataView, from: number, bytes: number): number {
-    // Not even an empty record gets the memory of `NO_SLAB`, which its reader could detach.
+    // Reserve at least one byte. An empty record would otherwise point into the shared `NO_SLAB`, whose buffer the
+    // application could then detach.
     const room = Math.max(1, bytes);
     if (room > this.#copiesLeft) {
       this.#copiesLeft = room * Math.max(1, Math.floor(Math.min(COPIES_BYTES, this.bytes) / room));
@@ -178,9 +189,9 @@ export class HeldRecords {
 
   #allocate(slot: number, bytes: number): number {
     if (this.#used + bytes > this.#capacity) {
-      // Room for the remaining slots, if their records are like this one.
+      // Size the slab for the remaining slots, on the assumption that their records are as large as this one.
       const slab = slabFor(bytes * Math.max(1, Math.min(this.end - this.#count, Math.floor(SLAB_BYTES / bytes))));
-      // A larger slab has one row, because an address has only so many bits for its place.
+      // A slab above `SLAB_BYTES` holds only one row, because an address has just `SLAB_BITS` bits for the position.
       this.#capacity = Math.min(slab.bytes.length, SLAB_BYTES);
       this.#used = 0;
       this.#slabs.push(slab);
@@ -193,7 +204,10 @@ export class HeldRecords {
     return at;
   }
 
-  /** Keeps the first records, at least one, in half the memory. */
+  /**
+   * Ends the window earlier. It keeps the first records, at least one, until they fill half of the byte limit or are as
+   * many as the reader wants.
+   */
   #shorten(): void {
     const slabs = this.#slabs;
     this.#slabs = [NO_SLAB];
@@ -211,7 +225,10 @@ export class HeldRecords {
   }
 }
 
-/** One of over half the usual size is rounded up to a power of two, so that it can be used again. */
+/**
+ * Returns a slab of at least `bytes`. Above half of `SLAB_BYTES`, the size is a power of two, so that slabs can be
+ * reused.
+ */
 function slabFor(bytes: number): Slab {
   if (2 * bytes <= SLAB_BYTES) return new Slab(bytes);
   const size = 2 ** Math.ceil(Math.log2(bytes));

@@ -1,6 +1,8 @@
 /**
- * Reads chunks of many runs, those that lie close together in one request. What is fetched long before it is wanted
- * goes to the spill, where later reads find it.
+ * Reads the wanted chunks of many runs, with one request for chunks that lie close together in an object. A *part* is
+ * the range of offsets that is wanted from a run, and a *piece* is one span to read for a part. Data that later windows
+ * will want goes to the spill, either as *rows* of single records or as *blocks*, which here are aligned ranges of a
+ * remote object.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, Slicer, sorted, visit } from '../../base/slices.ts';
@@ -21,13 +23,16 @@ import {
 import { type RecordTaker, rowsOf } from '../spill/spill-rows.ts';
 import { BLOCK_BYTES, blocksOf, SPAN_OFFSETS_MAX, type Spill } from '../spill/spill.ts';
 
-/** The unwanted bytes that a read of a file may have for each wanted one. A remote request is worth any gap. */
+/**
+ * A read of a local file may include this many unwanted bytes for each wanted byte. A remote request may include any
+ * number, because the request costs more than the bytes.
+ */
 const LOCAL_GAP_SHARE = 0.25;
 const UNDER_WAY_BYTES: number = 4 * MIB;
 const UNDER_WAY_MAX = 32;
-/** A piece is decoded without a pause. */
+/** A run with more chunks is split into several pieces, because the event loop cannot run while a piece is decoded. */
 const PIECE_CHUNKS_MAX = 32;
-/** Blocks of which this share is wanted at once are not worth a copy. */
+/** Blocks are not copied to the spill if the window wants at least this share of their bytes. */
 const DENSE_SHARE = 0.75;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { span: 1, take: 4, takenByte: 1 / 512, spillCall: 8, spilledByte: 1 / 256, row: 1 };
@@ -39,13 +44,15 @@ interface SpillingSource {
 }
 
 export interface ChunkTaker<Part> {
-  /** Whether any of these offsets is still wanted. */
+  /** Whether any offset of the part in [`from`, `to`) is still wanted. */
   wants(part: Part, from: number, to: number): boolean;
   /** The chunk is valid only during the call. Chunks come in any order. */
   take(part: Part, chunk: StoredChunk): void;
-  /** For records that come without their chunk. It may be shown unwanted ones, and the same one twice. */
+  /**
+   * Returns the receiver of records that go to or come from the spill. It must tolerate unwanted and repeated records.
+   */
   recordTaker(part: Part): RecordTaker;
-  /** Throws to end the reading. */
+  /** Throws if the read must stop, as after an abort. */
   check(): void;
 }
 
@@ -60,7 +67,7 @@ export class ScatteredChunks<Part extends RunPart> {
   readonly #slicer = new Slicer();
   readonly #objects = new Map<string, Part[]>();
   #paused: Promise<void> | undefined;
-  /** Parts that wait for `read`. */
+  /** The number of parts that were added since the last `read`. */
   size: number = 0;
 
   constructor(source: SpillingSource, taker: ChunkTaker<Part>) {
@@ -82,7 +89,7 @@ export class ScatteredChunks<Part extends RunPart> {
         if (!request.pieces.some((piece) => this.#wants(piece))) continue;
         const { position, end } = request;
         const done = this.#fetch(request);
-        // Only the first failure is awaited.
+        // The first failure ends this method, so the failures of other requests must not become unhandled rejections.
         done.catch(() => undefined);
         underWay.push({ done, bytes: end - position });
         for (bytes += end - position; bytes >= UNDER_WAY_BYTES || underWay.length >= UNDER_WAY_MAX;) {
@@ -106,7 +113,8 @@ export class ScatteredChunks<Part extends RunPart> {
       const { run, from, to } = part;
       if (!this.#taker.wants(part, from, to)) continue;
       const isWanted = from <= run.firstOffset && to >= run.nextOffset && run.byteLength <= REQUEST_BYTES_MAX;
-      // Scattered parts of a bucket's runs come from the spill's copy, which is a file.
+      // Use the threshold for a directory even in a bucket, because scattered parts are then read from the spill's
+      // file.
       if ((isWanted || isSmall(run, 'directory')) && run.chunks <= PIECE_CHUNKS_MAX) {
         pieces.push({ part, span: wholeSpan(run) });
         continue;
@@ -120,7 +128,7 @@ export class ScatteredChunks<Part extends RunPart> {
     return pieces;
   }
 
-  /** Returns the pieces whose records the spill does not have. */
+  /** Takes the records that the spill has as rows, and returns the pieces that must still be read. */
   async #takeSpilled(pieces: readonly Piece<Part>[]): Promise<Piece<Part>[]> {
     const { spill } = this.#source;
     const left: Piece<Part>[] = [];
@@ -138,12 +146,12 @@ export class ScatteredChunks<Part extends RunPart> {
     return left;
   }
 
-  /** Holds up all reads that are under way: any that went on would keep the event loop from turning. */
+  /** Counts work, and returns a pause that all concurrent reads share. If one went on, the event loop could not run. */
   #pause(work: number): Promise<void> | undefined {
     return (this.#paused = this.#slicer.spend(work) ?? this.#paused);
   }
 
-  /** For pieces of one object. */
+  /** Groups the pieces, which all belong to one object, into requests. */
   async #plan(unsorted: readonly Piece<Part>[]): Promise<Request<Piece<Part>>[]> {
     const { segments, spill } = this.#source;
     const pieces = await inSlices(
@@ -175,11 +183,12 @@ export class ScatteredChunks<Part extends RunPart> {
         wantedBytes += end - Math.max(span.position, block * BLOCK_BYTES);
       }
     }
-    // A small object stays in the block cache, and is not worth a request for its size.
+    // An object's first block stays in the object store's cache, so a copy is not worth a request for the object's
+    // size.
     if (end <= BLOCK_BYTES) return;
     if (wantedBytes >= DENSE_SHARE * ((missing.size - 1) * BLOCK_BYTES + ((end - 1) % BLOCK_BYTES))) return;
     const size = await this.#source.objectSize(run.objectKey);
-    // The read itself reports an object that is missing or too short.
+    // If the object is missing or too short, copy nothing. `#fetch` will report the error.
     if (size === undefined || size < end) return;
     const blocks = [...missing].map((block) => ({ span: { position: block * BLOCK_BYTES, length: BLOCK_BYTES } }));
     const copy = async ({ position, end: limit }: Request<unknown>): Promise<void> => {
@@ -206,7 +215,7 @@ export class ScatteredChunks<Part extends RunPart> {
         return;
       }
     } catch {
-      // Only the object can tell whether it is corrupt itself.
+      // The spill's copy may be at fault. Discard it and read the object, which fails again if it is corrupt itself.
       spill.forget(run.objectKey);
     }
     return segments.withBytes(run, position, end - position, decode);
@@ -224,7 +233,7 @@ export class ScatteredChunks<Part extends RunPart> {
     }
   }
 
-  /** Returns the work done. */
+  /** Passes the piece's wanted chunks to the taker, and returns the work done. */
   #take({ part, span }: Piece<Part>, stored: Uint8Array): number {
     let work = WORK.take;
     for (const chunk of this.#source.segments.chunksIn(part.run, span, stored)) {
@@ -237,7 +246,10 @@ export class ScatteredChunks<Part extends RunPart> {
     return work;
   }
 
-  /** As `#take`, and keeps all the records; `undefined` if it cannot. */
+  /**
+   * Passes the piece's records to the taker, and stores them all in the spill. Returns the work done, or `undefined` if
+   * the piece was not spilled, in which case the caller uses `#take`.
+   */
   #spill({ part, span }: Piece<Part>, stored: Uint8Array): number | undefined {
     const { segments, spill } = this.#source;
     if (spill.hasRows(part.run.objectKey, span) || !spill.admits(span.length)) return undefined;
@@ -246,14 +258,14 @@ export class ScatteredChunks<Part extends RunPart> {
       spill.keepRows(part.run.objectKey, span, rowsOf(span, chunks, this.#taker.recordTaker(part)));
       return chunks.reduce((work, { header }) => work + WORK.spilledByte * header.rawBytes, WORK.spillCall);
     } catch (error) {
-      // The corruption may lie behind the records that are wanted.
+      // The corruption may lie after the wanted records, which `#take` can then still deliver.
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return undefined;
       throw error;
     }
   }
 }
 
-/** Whether a reader that goes on at this pace would come back to the span more than once. */
+/** Whether the span has more offsets left than this window takes, so that at least two more windows would read it. */
 function isWorthSpilling({ part, span }: Piece<RunPart>): boolean {
   return span.nextOffset - part.to > part.to - part.from && span.nextOffset - span.firstOffset <= SPAN_OFFSETS_MAX;
 }

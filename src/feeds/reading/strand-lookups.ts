@@ -8,12 +8,12 @@ import type { StreamContext } from '../../stream/context.ts';
 import type { Strand } from './strand.ts';
 import { STRANDS_MAX } from './window-plan.ts';
 
-/** How often other processes were looked at. */
+/** Counts this process's polls for changes by other processes. After each poll, any log start may have moved. */
 export function looksOf({ removals }: StreamContext): number {
   return removals.count - removals.own;
 }
 
-/** The runs of each strand from its `from` on, and nothing for a deleted stream. */
+/** Finds the runs of each strand from its `from` on, and updates the strand. A deleted stream's answer is `'gone'`. */
 export async function locate(
   context: StreamContext,
   strands: readonly Strand[],
@@ -29,7 +29,7 @@ export async function locate(
   return answers;
 }
 
-/** Brings what the strands know of removals up to date. */
+/** Asks the coordinator whether the strands' streams were trimmed, truncated or deleted, and updates the strands. */
 export async function recheck(context: StreamContext, strands: readonly Strand[]): Promise<void> {
   const trims = context.removals.trims.now();
   const questions = strands.map(({ streamId, storedEnd, logStart, storedEpoch }) => {
@@ -42,7 +42,7 @@ export async function recheck(context: StreamContext, strands: readonly Strand[]
   }
 }
 
-/** Adds the strands' streams to `names`, unless they were deleted. */
+/** Adds the name of each strand's stream to `names`, by stream id, unless the stream was deleted. */
 export async function findNames(
   context: StreamContext,
   strands: readonly Strand[],
@@ -56,7 +56,8 @@ export async function findNames(
     for await (const page of pagesOfStreams(context.coordinator, streamIds)) {
       for (const stream of page) names.set(stream.streamId, stream.name);
     }
-    // A listing does not tell a stream that was just deleted from one that a standby has yet to replay.
+    // A stream that the listing lacks was either just deleted, or is not yet known to a lagging standby. `recheck`
+    // marks the deleted ones, so any that remain mean a lagging standby.
     if (unnamed().length > 0) await recheck(context, unnamed());
     if (unnamed().length > 0) throw behind();
   }

@@ -1,37 +1,45 @@
-/** The entries of a window that point at ascending offsets of one stream, in one epoch. */
+/**
+ * Groups the entries of a window into strands. A strand maps offsets of one stream to the window's slots, and remembers
+ * what the coordinator has said about that stream.
+ */
 import { numberAt } from '../../record/run-columns.ts';
 
 const FIELDS = 3;
 const NONE: readonly number[] = [];
 
 export class Strand {
-  /** Among those of its window. */
+  /** The strand's index in `WindowPlan.strands`. */
   readonly index: number;
   readonly streamId: number;
   readonly epoch: number;
-  /** The offsets [`from`, `to`) have yet to be located. */
+  /** The loader has yet to find the runs for the offsets [`from`, `to`). */
   from: number;
   to: number;
-  /** As the coordinator last said; `Infinity` for a deleted stream. */
+  /** The stream's log start in the coordinator's latest answer, or `Infinity` if the stream is deleted. */
   logStart: number = 0;
-  /** The stream's epoch in the coordinator's first answer. */
+  /** The stream's epoch in the coordinator's first answer, or -1 before that answer. */
   storedEpoch: number = -1;
-  /** Its high watermark in the last one. */
+  /** One past the stream's last committed offset, in the coordinator's latest answer. */
   storedEnd: number = 0;
-  /** Whether a run of it lacks records, as after key compaction. */
+  /** Whether one of the runs found has offsets without a record, as after key compaction. */
   hasGaps: boolean = false;
-  /** The offsets of its stream's expiry markers, if the reader is to be told of them. */
+  /** The offsets of the stream's expiry markers. They are loaded only for a consumer, which must be told of them. */
   expired: readonly number[] = NONE;
-  /** Another process has truncated the stream since the first. */
+  /** Whether the stream's epoch has changed since the coordinator's first answer, which means that it was truncated. */
   isTruncated: boolean = false;
-  /** `logStart` is no older than this moment of `Removals.trims`, and this look at other processes. */
+  /**
+   * The values of `removals.trims.now()` and `looksOf` when `logStart` was last known to be current. A later trim of
+   * the stream, or a later poll for the changes of other processes, puts `logStart` in doubt.
+   */
   trimsSeen: number = 0;
   looksSeen: number = 0;
-  /** First offset, next offset and first slot of each entry, from `#start` to `#end`. */
+  /** The first offset, next offset and first slot of each entry. This strand owns the indexes [`#start`, `#end`). */
   readonly #entries: Float64Array;
   readonly #start: number;
   readonly #end: number;
-  /** Where the last search ended: most go on from there. */
+  /**
+   * The index in `#entries` at which the last search ended. The next one starts there, because it is usually nearby.
+   */
   #at: number;
 
   constructor(index: number, streamId: number, epoch: number, entries: Float64Array, start: number, end: number) {
@@ -45,14 +53,14 @@ export class Strand {
     this.#end = end;
   }
 
-  /** The slot of the first offset in [`from`, `to`) that has one, or else `Infinity`. */
+  /** Returns the slot of the first offset in [`from`, `to`) that the strand covers, or else `Infinity`. */
   firstSlot(from: number, to: number): number {
     const offset = this.nextOffset(from);
     if (offset >= to) return Infinity;
     return (this.#entries[this.#at + 2] as number) + offset - (this.#entries[this.#at] as number);
   }
 
-  /** The first offset from `from` on that has a slot, or else `Infinity`. */
+  /** Returns the first offset from `from` on that the strand covers, or else `Infinity`. */
   nextOffset(from: number): number {
     const entries = this.#entries;
     let at = this.#at;
@@ -67,14 +75,14 @@ export class Strand {
 export class SlotEntries {
   readonly #rows: Float64Array;
   #row = 0;
-  /** The first slot of that row. */
+  /** The first slot of the entry at `#row`. */
   #slot = 0;
 
   constructor(rows: Float64Array) {
     this.#rows = rows;
   }
 
-  /** The rest of the entry that has `slot`. The slots that are asked for must not descend. */
+  /** Returns the part of an entry from `slot` to the entry's end. Successive calls must not ask for lower slots. */
   from(slot: number): { readonly strand: number; readonly offset: number; readonly count: number } {
     const rows = this.#rows;
     for (; this.#slot + numberAt(rows, this.#row + 1) <= slot; this.#row += FIELDS) {
@@ -89,10 +97,13 @@ export class SlotEntries {
   }
 }
 
-/** Groups entries in columns of numbers: with an object for each stream, every entry took several cache misses. */
+/**
+ * Groups entries into strands. It uses arrays of numbers, because an object for each stream would cost several cache
+ * misses for each entry.
+ */
 export class StrandBuilder {
   readonly #latest = new Map<number, number>();
-  /** By strand. */
+  /** These four arrays are indexed by strand. */
   readonly #streamIds: number[] = [];
   readonly #epochs: number[] = [];
   readonly #nextOffsets: number[] = [];
@@ -100,7 +111,7 @@ export class StrandBuilder {
   /** First offset, count and strand of each entry, in the order of their slots. */
   #rows = new Float64Array(2 * FIELDS);
   #end = 0;
-  /** After `finish`: all memory of the strands, and of the entries by slot. */
+  /** `finish` puts here the arrays behind the strands and `bySlot`, so that the plan can free them. */
   columns: readonly Float64Array[] = [];
 
   get size(): number {

@@ -1,6 +1,6 @@
 /**
- * Collects the records of a window, stream by stream. Memory comes first: what a flush has taken from there is in the
- * coordinator's later answer.
+ * Loads the records of a window into `HeldRecords`, strand by strand. It reads the memtable before it asks the
+ * coordinator for runs. A record that a flush takes from the memtable meanwhile is thus in the coordinator's answer.
  */
 import { readUint64, viewOf } from '../../base/bytes.ts';
 import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
@@ -20,11 +20,11 @@ import { locate, looksOf } from './strand-lookups.ts';
 import type { Strand } from './strand.ts';
 import type { Spill } from '../spill/spill.ts';
 
-/** In the answer to one lookup. */
+/** The most runs that one query to the coordinator may return, over all of its strands. */
 const ANSWER_RUNS_MAX = 4_096;
-/** Runs that are gathered before they are read. */
+/** The loader collects about this many parts of runs before it reads them. */
 const PARTS_MAX: number = 2 ** 15;
-/** Of one stream, taken from memory without a pause. */
+/** The most offsets of one stream that are copied from the memtable without a chance to pause. */
 const OFFSETS_AT_ONCE = 2_048;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { memtableVisit: 1, byte: 1 / 512 };
@@ -55,11 +55,14 @@ export class WindowLoader implements ChunkTaker<Part> {
     this.#chunks = new ScatteredChunks<Part>(source, this);
   }
 
-  /** Returns the strands that are still in the window. */
+  /**
+   * Returns the strands that are still in the window, which ends earlier than planned if its records take too much
+   * memory.
+   */
   async load(all: readonly Strand[]): Promise<Strand[]> {
     const isInside = (strand: Strand): boolean => strand.firstSlot(0, Infinity) < this.#held.end;
     await inSlices(this.#takeUnflushed(all), this.#slicer);
-    // Also those that memory has answered: only the coordinator knows every removal.
+    // Look up even the strands that the memtable had in full, because only the coordinator knows every removal.
     let pending = all.filter(isInside);
     for (let maxRuns = 2; pending.length > 0; maxRuns = Math.min(4 * maxRuns, ANSWER_RUNS_MAX)) {
       const count = ANSWER_RUNS_MAX / maxRuns;
@@ -74,7 +77,7 @@ export class WindowLoader implements ChunkTaker<Part> {
     return wanted.strand.firstSlot(Math.max(from, wanted.from), Math.min(to, wanted.to)) < this.#held.end;
   }
 
-  /** Decompresses the chunk only as far as it is wanted. */
+  /** Copies the wanted records out of the chunk, and decompresses it only as far as they reach. */
   take(part: Part, chunk: StoredChunk): void {
     const { bytes, reach } = lazyChunkBody(chunk);
     const view = viewOf(bytes);
@@ -95,7 +98,10 @@ export class WindowLoader implements ChunkTaker<Part> {
     };
   }
 
-  /** Leaves each strand with the offsets that memory did not have, as after a flush during a pause. */
+  /**
+   * Copies the records that the memtable has. It narrows each strand's [`from`, `to`) to the offsets that must come
+   * from runs, including any that a flush took from the memtable while this generator was paused.
+   */
   *#takeUnflushed(strands: readonly Strand[]): Sliced<void> {
     const { tail, removals } = this.#context;
     for (const strand of strands) {
@@ -121,7 +127,7 @@ export class WindowLoader implements ChunkTaker<Part> {
     }
   }
 
-  /** Returns whether later frames may be wanted. */
+  /** Copies the wanted records out of one frame. Returns whether later frames may have wanted records. */
   #takeFrame(wanted: Wanted, view: DataView, at: number, header: FrameHeader, base: number, corrupt: Corrupt): boolean {
     const { strand, from, to } = wanted;
     const first = base + header.firstOffset;
@@ -149,7 +155,10 @@ export class WindowLoader implements ChunkTaker<Part> {
     if (this.#chunks.size >= PARTS_MAX) await this.#chunks.read();
   }
 
-  /** Returns the offset to ask for next. */
+  /**
+   * Queues the wanted parts of the runs. Returns the offset for the strand's next lookup, or `Infinity` if it needs
+   * none.
+   */
   #addRuns(strand: Strand, { runs, firstOffset, nextOffset, epoch }: FoundRuns): number {
     const end = Math.min(strand.to, nextOffset, this.#context.tail.unflushed.voidFrom(strand.streamId, epoch));
     let from = strand.nextOffset(Math.max(strand.from, firstOffset));
@@ -163,7 +172,10 @@ export class WindowLoader implements ChunkTaker<Part> {
   }
 }
 
-/** Where the first frame lies that reaches `offset`, is the last, or has a length for `walkFrames` to refuse. */
+/**
+ * Skips the frames that end at or before `offset`, and returns the byte position of the next one. It also stops at the
+ * last frame, and at a frame with an invalid length, which `walkFrames` then reports as corrupt.
+ */
 function passFrames(view: DataView, end: number, offset: number, reach: (end: number) => void): number {
   for (let at = 0; ;) {
     reach(at + FRAME_HEADER_BYTES);

@@ -1,4 +1,7 @@
-/** The entries that a reader resolves together. Their positions outside gaps are numbered from 0, as slots. */
+/**
+ * Plans a window: reads entries from the index until the window is full, numbers their slots and groups them into
+ * strands.
+ */
 import { releaseIfWorthIt } from '../../base/release-memory.ts';
 import { Slicer } from '../../base/slices.ts';
 import { KIB } from '../../limits/limits.ts';
@@ -16,17 +19,20 @@ const WORK = { entry: 0.25 };
 export class WindowPlan {
   strands: readonly Strand[] = [];
   slots: number = 0;
-  /** Where the next window begins. */
+  /** The position at which the next window begins. */
   nextPosition: number;
-  /** Whether the index had no more at hand. */
+  /** Whether the index returned fewer bytes than were requested, which means that the plan has reached its end. */
   isShort: boolean = false;
-  /** What the index marks as lost, as triples: the slot that follows, the first position and one past the last. */
+  /**
+   * The *holes*, which are gaps that the index records as lost. Each takes three numbers: the slot that follows it, its
+   * first position, and one past its last position.
+   */
   readonly holes: number[] = [];
   readonly #to: number;
   #slotsMax: number;
   #builder = new StrandBuilder();
   #columns: readonly Float64Array[] = [];
-  /** From each of these slots on, a position is its slot plus the shift of the same index. */
+  /** These map slots to positions: from the slot `#starts[i]` to the next start, position = slot + `#shifts[i]`. */
   readonly #starts: number[] = [];
   readonly #shifts: number[] = [];
   #stretch = 0;
@@ -46,7 +52,7 @@ export class WindowPlan {
     return entries;
   }
 
-  /** Frees the entries. Neither they nor the strands may be searched afterwards. */
+  /** Frees the memory of the entries. The strands and the result of `fill` must not be searched afterwards. */
   release(): void {
     this.#columns.forEach(releaseIfWorthIt);
   }
@@ -71,7 +77,7 @@ export class WindowPlan {
     }
   }
 
-  /** The slots that are asked for must not descend. */
+  /** Returns the position of `slot`. Successive calls must not ask for lower slots. */
   positionOf(slot: number): number {
     if (slot === this.slots) return this.nextPosition;
     const starts = this.#starts;

@@ -1,6 +1,6 @@
 /**
- * How much a reader resolves at once. A window decodes a chunk or more of each of its streams, so only large ones are
- * fast over many streams. They start small, for readers that stop early.
+ * Chooses the size of a reader's next window. A window decodes at least one chunk of each of its streams, so only large
+ * windows are fast over many streams. The first is small, because the reader may stop early, and later ones grow.
  */
 import { MIB } from '../../limits/limits.ts';
 import type { SkippingWindow } from '../skip-removed/skipping-window.ts';
@@ -11,27 +11,29 @@ const SLOTS_MAX: number = 2 ** 18;
 const BYTES_FIRST: number = MIB;
 const WINDOW_BYTES_MAX: number = 32 * MIB;
 const GROWTH = 16;
-/** Of its bytes, what a window is planned to fill: one that overflows drops half its records. */
+/**
+ * A window is planned to fill only this share of its byte limit, because one that overflows drops half of its records.
+ */
 const FILL = 0.85;
 
 export class WindowSize {
   #slots: number;
   #bytes = BYTES_FIRST;
-  /** Slots that it took to find a record, in the last window. */
+  /** The mean number of slots for each record that the last window handed out. */
   #spacing = 1;
-  /** Something below this position could not be read. */
+  /** The end of the last window that failed to load. Windows do not grow again until they reach this position. */
   #failedBelow = 0;
 
   constructor(limit: number) {
     this.#slots = limit <= GROWTH * SLOTS_FIRST ? limit : SLOTS_FIRST;
   }
 
-  /** For a reader that wants so many more records. */
+  /** Returns the limits of the next window, for a reader that still wants `records` records. */
   limits(records: number): WindowLimits {
     return { slots: Math.ceil(Math.min(this.#slots, records * this.#spacing)), bytes: this.#bytes, records };
   }
 
-  /** The reader is done with the window, and has had `records` of it. */
+  /** Sizes the next window from the finished one, which has handed out `records` records. */
   passed({ plan, held, slot }: SkippingWindow, records: number): void {
     if (plan.nextPosition < this.#failedBelow || (plan.isShort && slot === plan.slots)) return;
     this.#spacing = Math.max(1, records === 0 ? GROWTH * slot : slot / records);
@@ -40,7 +42,10 @@ export class WindowSize {
     this.#slots = Math.max(1, Math.min(SLOTS_MAX, fitting, slot * (slot < held.end ? 2 : GROWTH)));
   }
 
-  /** The window could not be loaded. Returns whether a smaller one may have the records in front of the cause. */
+  /**
+   * Shrinks the next window after a failed load, so that the reader still gets the records before the unreadable one.
+   * Returns false if the window had at most one slot, and so cannot shrink.
+   */
   narrow({ plan }: SkippingWindow): boolean {
     this.#failedBelow = plan.nextPosition;
     this.#slots = Math.max(1, plan.slots / 4);

@@ -1,24 +1,31 @@
 /**
- * What a feed had lost before a reader began at its oldest record. The reader has not missed that, although such gaps
- * lie all over a feed. The store keeps no time of a removal, so each stream counts from a log start that the reader
- * knows to be older than its first record, and a gap in the index is old while it is in the object where it was.
+ * Remembers what a feed had already lost when a reader began at its oldest record. The reader has not missed those
+ * records, although their positions lie all over the feed. The store keeps no time of a removal, and a log of removals
+ * would need a new format, so the reader tells old losses from new ones in two ways:
+ * - For each stream it notes a log start from before its first record, and offsets below that count as lost earlier. A
+ *   sole writer knows which streams it has trimmed since, so it can note each log start when it meets the stream. Where
+ *   other processes write, the reader takes a *survey*, which fetches the log starts of all the feed's streams.
+ * - A gap in the index counts as old while its page is still in an object that held the index when the reader began.
  */
 import { PAGE_RUNS } from '../../coordinator/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { StreamContext } from '../../stream/context.ts';
 import type { Strand } from '../reading/strand.ts';
 
-/** Of further streams, every removed record counts as missed. */
+/** The most streams whose log start is noted. In all other streams, every lost record counts as missed. */
 const STREAMS_MAX: number = 2 ** 18;
 
 export interface KnownFeed {
   readonly prefix: string;
-  /** Of the stream that holds the index. */
+  /** The id of the stream that holds the index. */
   readonly indexId: number;
   readonly reading?: ResumableReading | undefined;
 }
 
-/** Shared by the reads of one reader, who begins at the oldest record and resumes by position. */
+/**
+ * State that several reads share when one client begins at the oldest record and then resumes by position. The HTTP
+ * server keeps it in memory between the client's requests.
+ */
 export interface ResumableReading {
   /** Where the feed ended when the reader began. */
   readonly end: number;
@@ -27,14 +34,14 @@ export interface ResumableReading {
 }
 
 export class EarlierLosses {
-  /** Where the feed ended. */
+  /** Where the feed ended when the reader began. Losses from this position on are always new. */
   readonly end: number;
   readonly #context: StreamContext;
   readonly #feed: KnownFeed;
   readonly #trimsSeen: number;
   readonly #indexKeys = new Set<string>();
   #logStarts = new Map<number, number>();
-  /** Streams below this id that the survey did not find were deleted before it. */
+  /** A stream with an id below this that the survey did not find was deleted before the survey. */
   #surveyedTo = 0;
 
   private constructor(context: StreamContext, feed: KnownFeed, end: number) {
@@ -44,7 +51,7 @@ export class EarlierLosses {
     this.#trimsSeen = context.removals.trims.now();
   }
 
-  /** As of now, unless an earlier read of the same reader has noted them. */
+  /** Starts to remember the losses as of now, or returns those that an earlier read of the same client has noted. */
   static async of(
     context: StreamContext,
     { prefix, indexId, reading }: KnownFeed,
@@ -62,14 +69,18 @@ export class EarlierLosses {
     return this.#logStarts.size + this.#indexKeys.size;
   }
 
-  /** As `survey`, for a reader that has had records. The log starts that it has noted before them still count. */
+  /**
+   * As `survey`, for a reader that has already received records. The log starts that it noted earlier take precedence.
+   */
   async surveyOthers(): Promise<void> {
     const noted = this.#logStarts;
     await this.survey();
     if (noted !== this.#logStarts) for (const [streamId, logStart] of noted) this.#logStarts.set(streamId, logStart);
   }
 
-  /** Notes the log starts of all the feed's streams where other processes can move them, which leaves no mark here. */
+  /**
+   * Takes the survey, once. It is needed only where other processes write, because their trims are not in `removals`.
+   */
   async survey(): Promise<void> {
     if (this.#context.watcher === undefined || this.#surveyedTo > 0) return;
     this.#logStarts = await this.#context.coordinator.logStarts(this.#feed.prefix, STREAMS_MAX);
@@ -77,21 +88,23 @@ export class EarlierLosses {
     else for (const streamId of this.#logStarts.keys()) this.#surveyedTo = streamId;
   }
 
-  /** The offset below which the records of a strand that was just loaded count as lost earlier. */
+  /** Returns the offset below which the records of a freshly loaded strand count as lost before the reader began. */
   logStartOf({ streamId, logStart, storedEpoch }: Strand, hasDelivered: boolean): number {
     const known = this.#logStarts.get(streamId);
     if (known !== undefined) return known;
     if (logStart === Infinity && streamId < this.#surveyedTo) return Infinity;
     const { watcher, removals } = this.#context;
     if (watcher === undefined ? removals.trims.hasChangedSince(streamId, this.#trimsSeen) : hasDelivered) return 0;
-    // The stream is deleted, or the window has ended in front of it.
+    // The coordinator gave no log start to note: the stream is deleted, or the window was shortened before its lookup.
     if (storedEpoch < 0) return logStart;
     if (this.#logStarts.size >= STREAMS_MAX) return 0;
     this.#logStarts.set(streamId, logStart);
     return logStart;
   }
 
-  /** How far from `position` on the index is known to have got no new gaps. */
+  /**
+   * Returns the position up to which the index, from `position` on, is still in its old objects and so has no new gaps.
+   */
   async unchangedTo(position: number): Promise<number> {
     let to = position;
     for (const { objectKey, firstOffset, endOffset } of await this.#indexRuns(position)) {

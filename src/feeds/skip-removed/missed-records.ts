@@ -1,4 +1,7 @@
-/** Tells a reader of a feed what it has missed: one range for all that was lost between two of its records. */
+/**
+ * Tells a reader of a feed which records it has missed, through its `skipped` callback, the `overtaken` event or an
+ * error. All lost positions between two delivered records are reported as one range, which this file calls a gap.
+ */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { markStart, readExpiries } from '../../coordinator/expiry-markers.ts';
 import { termsOf } from '../../errors/feed-names.ts';
@@ -10,12 +13,12 @@ import type { FeedReadOptions } from '../read-options.ts';
 import type { Strand } from '../reading/strand.ts';
 import type { WindowLosses } from './window-losses.ts';
 
-/** The further gaps of a window share one event. */
+/** A window emits an `overtaken` event for each of this many gaps. All its further gaps share one event. */
 const WINDOW_EVENTS_MAX = 100;
 
 export interface ToldFeed extends KnownFeed {
   readonly name: string;
-  /** For whom a reading goes on that does not start by a reference. */
+  /** The consumer to name in events, if the read starts at a position rather than from a reference. */
   readonly consumer?: string | undefined;
 }
 
@@ -25,18 +28,22 @@ export class MissedRecords {
   readonly #reference: string | undefined;
   readonly #skipped: FeedReadOptions['skipped'];
   readonly #isStrict: boolean;
-  /** Whether a position was given or stored. */
+  /**
+   * Whether the read starts at a position that the caller gave or a consumer stored, rather than at the oldest record.
+   */
   #hasNamedStart: boolean;
   readonly #indexId: number;
-  /** The time of the consumer's start marker. */
+  /** When the consumer began at the oldest record. The coordinator keeps this time in the consumer's *start marker*. */
   #startedAt: number | undefined;
   #hasDelivered = false;
   #earlier: EarlierLosses | undefined;
   #window: WindowLosses | undefined;
-  /** The gap behind the last record, as far as it is known. There is none while `#to` is 0. */
+  /** The gap [`#from`, `#to`) after the last delivered record, as far as it is known. `#to` is 0 if there is no gap. */
   #from = Infinity;
   #to = 0;
-  /** The same without expired tombstones, which fail no reading. */
+  /**
+   * The same gap without the positions of expired tombstones, which never fail a read, even with `onTrimmed: 'error'`.
+   */
   #removed: { from: number; to: number } | undefined;
   #events = 0;
   #unannounced: { readonly from: number; to: number } | undefined;
@@ -52,13 +59,13 @@ export class MissedRecords {
     this.#hasNamedStart = typeof from === 'number' || typeof from === 'object';
   }
 
-  /** `undefined` if there is nobody to tell. */
+  /** Returns `undefined` if the read has no reference, no `skipped` callback and no `onTrimmed: 'error'`. */
   static of(context: StreamContext, feed: ToldFeed, options: FeedReadOptions): MissedRecords | undefined {
     const isTold = typeof options.from === 'object' || options.skipped !== undefined || options.onTrimmed === 'error';
     return isTold ? new MissedRecords(context, feed, options) : undefined;
   }
 
-  /** The reader begins at the oldest record of a feed that ends at `end`. */
+  /** Called when the reader begins at the oldest record of a feed that ends at `end`. */
   async beginAtOldest(feed: KnownFeed, end: number): Promise<void> {
     this.#hasNamedStart = false;
     if (end === 0) return;
@@ -67,7 +74,10 @@ export class MissedRecords {
     this.#startedAt = await markStart(this.#context.coordinator, this.#indexId, this.#reference, 0);
   }
 
-  /** The reader begins at a position. If that resumes a reading, it has not missed what was lost before that. */
+  /**
+   * Called when the reader begins at a position. If it resumes a client's earlier read, what was lost before that
+   * client began still does not count as missed.
+   */
   async beginAtPosition(feed: KnownFeed): Promise<void> {
     if (feed.reading === undefined) return;
     this.#hasDelivered = true;
@@ -75,7 +85,10 @@ export class MissedRecords {
     await this.#earlier.surveyOthers();
   }
 
-  /** The reader has loaded a window that begins at `position`. `isLast` tells whether that has all it still wants. */
+  /**
+   * Called when the reader has loaded a window that begins at `position`. `isLast` tells whether that window completes
+   * the read, in which case the log starts of other streams are not needed.
+   */
   async enter(window: WindowLosses, position: number, isLast: () => boolean): Promise<void> {
     if (this.#earlier !== undefined && position < this.#earlier.end) {
       if (!this.#hasDelivered && !isLast()) await this.#earlier.survey();
@@ -87,7 +100,10 @@ export class MissedRecords {
     this.#events = 0;
   }
 
-  /** A consumer has not missed the tombstones that had expired when it began. */
+  /**
+   * Loads each strand's expiry markers, except those from before the consumer began: it has not missed those
+   * tombstones.
+   */
   async #findExpired(strands: readonly Strand[], consumer: string): Promise<void> {
     const { coordinator } = this.#context;
     this.#startedAt ??= (await readExpiries(coordinator, this.#indexId, { consumer })).start?.time ?? -Infinity;
@@ -97,7 +113,9 @@ export class MissedRecords {
     });
   }
 
-  /** Reports the gap in front of the record at `slot`. False if that ends the reading: `check` then throws. */
+  /**
+   * Reports the gap before the record at `slot`. Returns false if the report threw, and `check` then throws that error.
+   */
   admits(slot: number): boolean {
     try {
       this.#window?.passTo(slot, this.#lose);
@@ -113,14 +131,16 @@ export class MissedRecords {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  /** The next window begins at `slot` of this one, and may continue its last gap. */
+  /**
+   * Called when the reader leaves the window at `slot`. The last gap stays open, because the next window may extend it.
+   */
   leave(slot: number): void {
     this.#window?.passTo(slot, this.#lose);
     this.#window = undefined;
     this.announce();
   }
 
-  /** The gap behind the last record ends here. Returns whether there is one. */
+  /** Reports the open gap, and closes it. Returns whether there was one. */
   report(): boolean {
     if (this.#to === 0) return false;
     const from = this.#from;

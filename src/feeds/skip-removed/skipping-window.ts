@@ -1,6 +1,11 @@
 /**
- * Hands out the records of a window in the order of their positions. A reader may take long over them, so each is first
- * held against what was removed since it was loaded.
+ * This is where a feed skips removed records. A window hands out its records in the order of their positions, and
+ * leaves out those below their stream's log start. The loader has already left out the records that were gone when it
+ * ran.
+ *
+ * The application may take long over a window, so each record is first checked against removals since the load. After a
+ * possible trim, the window asks the coordinator for the log start again. After a truncation or a key compaction, the
+ * window ends, and the reader loads a new one from that position.
  */
 import { MIB } from '../../limits/limits.ts';
 import type { StreamContext } from '../../stream/context.ts';
@@ -14,18 +19,26 @@ import type { WindowPlan } from '../reading/window-plan.ts';
 import type { Spill } from '../spill/spill.ts';
 
 const BATCH_RECORDS_MAX = 2_048;
-/** Of records of the window's mean size. All copies of a batch are alive together, and should die young. */
+/**
+ * Limits a batch, estimated by the window's mean record size. The copies of a batch's records are all in memory at
+ * once, and should be freed before they reach V8's old generation.
+ */
 const BATCH_BYTES_MAX: number = 4 * MIB;
 
-/** As a batch, it has the records that the last `prepare` found. */
+/**
+ * A window also acts as its current batch: `length` and `record` refer to the records that the last `prepare` chose.
+ */
 export class SkippingWindow {
   readonly plan: WindowPlan;
   readonly held: HeldRecords;
-  /** Records handed out of the batch. */
+  /** The number of records of the current batch that have been handed out. */
   taken: number = 0;
-  /** The first slot that is neither handed out nor passed over. */
+  /** The first slot that has been neither handed out nor skipped. */
   slot: number = 0;
-  /** Asked before each record of a batch but the first, as `length` is read. */
+  /**
+   * Reports the gap before each record. The getter `length` calls it, except for a batch's first record: the cursor
+   * does that.
+   */
   missed: MissedRecords | undefined;
   readonly #context: StreamContext;
   /** Where the feed ended before the window was planned. */
@@ -33,11 +46,11 @@ export class SkippingWindow {
   readonly #truncationsSeen: number;
   readonly #compactedSeen: number;
   #batch: number[] = [];
-  /** By strand. */
+  /** The name of each strand's stream. */
   #names: string[] = [];
-  /** While `#changes` has this value, every record that is held may be handed out. */
+  /** While `#changes()` returns this value, no held record has been removed, so none needs a check. */
   #intactAt = -1;
-  /** The same for the records of the batch. */
+  /** While `#changes()` returns this value, no record of the current batch has been removed. */
   #preparedAt = -1;
 
   constructor(context: StreamContext, plan: WindowPlan, held: HeldRecords, feedEnd: number) {
@@ -49,11 +62,12 @@ export class SkippingWindow {
     this.#compactedSeen = context.compactedRecords();
   }
 
-  /** `names` remembers those of streams from one window to the next. */
+  /** Loads the window's records. `names` caches the names of streams, by id, from one window to the next. */
   async load(spill: Spill, names: Map<number, string>, check: () => void): Promise<void> {
     const changes = this.#changes();
     const strands = await new WindowLoader(this.#context, spill, this.held, check).load(this.plan.strands);
-    // Otherwise a crash could bring back records that the reader has passed over.
+    // Wait until truncations of these streams are durable. A crash could otherwise bring back records that were
+    // skipped.
     await this.#context.tail.whenTruncated?.(strands);
     await findNames(this.#context, strands, names);
     this.#names = this.plan.strands.map(({ streamId }) => names.get(streamId) ?? '');
@@ -61,7 +75,11 @@ export class SkippingWindow {
       this.#intactAt = changes;
   }
 
-  /** The batch ends in front of a record that has come into doubt. Its first was checked during the reader's call. */
+  /**
+   * The number of records in the batch. Callers read it before each record, and it shrinks to end the batch before a
+   * record that may have been removed meanwhile. The first record needs no check, because `prepare` has just checked
+   * it.
+   */
   get length(): number {
     const { taken } = this;
     if (taken === 0 || taken === this.#batch.length) return this.#batch.length;
@@ -73,7 +91,7 @@ export class SkippingWindow {
     return this.missed?.admits(slot) === false ? taken : this.#batch.length;
   }
 
-  /** `prepare` has applied the limit. */
+  /** The iterator calls this to shorten a batch to the read's limit. `prepare` has already done that. */
   first(): this {
     return this;
   }
@@ -93,7 +111,7 @@ export class SkippingWindow {
     return slot === plan.slots && plan.nextPosition >= this.#feedEnd;
   }
 
-  /** Whether it has `limit` records, or else all up to the position `to` or the end of the feed. */
+  /** Whether this window completes the read: it has `limit` records, or reaches `to` or the end of the feed. */
   satisfies(limit: number, to: number): boolean {
     const { plan, held } = this;
     if (held.end === plan.slots && plan.nextPosition >= Math.min(to, this.#feedEnd)) return true;
@@ -104,10 +122,14 @@ export class SkippingWindow {
     return records >= limit;
   }
 
-  /** Makes the next batch. False when the window has no more, or must be loaded again from `slot`. */
+  /**
+   * Chooses the records of the next batch, and skips removed ones. Returns false if the window has no more records, or
+   * if a new window must be loaded from `slot`.
+   */
   async prepare(limit: number): Promise<boolean> {
     const most = Math.min(BATCH_RECORDS_MAX, Math.ceil(BATCH_BYTES_MAX / this.held.meanBytes));
-    // A reader that itself removes records ends every batch early.
+    // An application that removes records as it reads ends every batch early. So prepare at most four times as many
+    // records as it took from the last batch.
     let count = Math.min(most, this.taken === 0 ? Infinity : 4 * this.taken);
     this.taken = 0;
     for (; ; count = most) {
@@ -117,7 +139,8 @@ export class SkippingWindow {
       if (doubted.size > 0) {
         this.#preparedAt = -1;
         await recheck(this.#context, [...doubted]);
-        // Counted after the answer, which may take longer than the interval between two looks.
+        // Note the count of polls after the answer. The query may take longer than the interval between two polls, and
+        // a count from before it would put the strand in doubt again at once.
         for (const slot of this.#batch) this.#strandAt(slot).looksSeen = looksOf(this.#context);
         this.#batch = this.#batch.filter((slot) => this.held.offset(slot) >= this.#strandAt(slot).logStart);
         if (this.#batch.length === 0) continue;
@@ -128,7 +151,10 @@ export class SkippingWindow {
     }
   }
 
-  /** Its memory has probably reached the old generation, where only a full collection would free it. */
+  /**
+   * Frees the window's memory now. It has probably reached V8's old generation, which only a full collection would
+   * free.
+   */
   release(): void {
     this.held.release();
     this.plan.release();
@@ -151,7 +177,7 @@ export class SkippingWindow {
     return slots;
   }
 
-  /** Grows whenever a record of any stream may have gone. */
+  /** Returns a counter that grows whenever a record of any stream may have been removed. */
   #changes(): number {
     const { removals } = this.#context;
     return removals.count + removals.truncations.now() + this.#context.compactedRecords();
@@ -165,7 +191,10 @@ export class SkippingWindow {
     return looksSeen !== looksOf(this.#context) || this.#context.removals.trims.hasChangedSince(streamId, trimsSeen);
   }
 
-  /** Only the records themselves tell what a truncation or a key compaction has left. */
+  /**
+   * Whether the record must be loaded again, because no metadata tells which records a truncation or key compaction has
+   * left.
+   */
   #needsLoading(slot: number, { streamId, isTruncated }: Strand): boolean {
     if (isTruncated || this.#context.removals.truncations.hasChangedSince(streamId, this.#truncationsSeen)) return true;
     return this.#context.compactedRecords() !== this.#compactedSeen && this.held.hasKeyField(slot);

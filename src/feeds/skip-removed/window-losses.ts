@@ -1,18 +1,24 @@
-/** Finds the positions of a window whose records retention, a trim or a deletion has taken. */
+/**
+ * Finds the lost positions of a window. They are the plan's *holes*, which the index already records as lost, and the
+ * slots whose offsets lie below their stream's log start.
+ */
 import type { EarlierLosses } from './earlier-losses.ts';
 import type { SlotEntries, Strand } from '../reading/strand.ts';
 import type { WindowPlan } from '../reading/window-plan.ts';
 
-/** Told of the lost positions [`from`, `to`), which may be none. One that `isExpiry` held a tombstone. */
+/** Receives the lost positions [`from`, `to`), which may be an empty range. `isExpiry` marks an expired tombstone. */
 export type Lose = (from: number, to: number, isExpiry?: boolean) => void;
 
 export class WindowLosses {
   readonly #plan: WindowPlan;
   readonly #entries: SlotEntries;
-  /** The first slot, and the first place in the plan's `holes`, that the reader has not passed. */
+  /** The first slot, and the first index in the plan's `holes`, that the reader has not passed. */
   #slot = 0;
   #hole = 0;
-  /** The reader has missed nothing below the position `end` and a strand's log start, or in holes below `holesTo`. */
+  /**
+   * What was lost before the reader began, and so is not reported: positions below `end` whose offsets lie below their
+   * strand's entry in `logStarts`, and the parts of holes below the position `holesTo`.
+   */
   #earlier = { end: 0, logStarts: [] as number[], holesTo: 0 };
 
   constructor(plan: WindowPlan, entries: SlotEntries) {
@@ -25,7 +31,10 @@ export class WindowLosses {
     return this.#plan.strands.filter(({ hasGaps }) => hasGaps);
   }
 
-  /** For a window that was just loaded. */
+  /**
+   * Excludes from the reports what was lost before the reader began. It must be called right after the window is
+   * loaded.
+   */
   async leaveOut(earlier: EarlierLosses, hasDelivered: boolean): Promise<void> {
     const { strands, holes } = this.#plan;
     const logStarts = strands.map((strand) => earlier.logStartOf(strand, hasDelivered));
@@ -33,7 +42,10 @@ export class WindowLosses {
     this.#earlier = { end: earlier.end, logStarts, holesTo };
   }
 
-  /** The reader has passed over all slots between that of the last call and this one. */
+  /**
+   * Calls `lose` for the lost positions between the slot of the previous call and `slot`. The reader has skipped them
+   * all.
+   */
   passTo(slot: number, lose: Lose): void {
     const { holes } = this.#plan;
     for (let at = this.#hole; at < holes.length && (holes[at] as number) <= slot; this.#hole = at += 3) {

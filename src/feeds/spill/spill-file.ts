@@ -1,7 +1,9 @@
 /**
- * Bytes that are appended once and read in small ranges. The newest stay in memory, and the rest go to a nameless
- * temporary file. Its key exists only in memory, so the file holds no record that a deletion deadline would have to
- * erase. Callers check what they read.
+ * The spill's storage: bytes that are appended once and read in small ranges. The newest bytes stay in memory, and the
+ * rest go to a temporary file without a name. Callers verify the checksums of what they read.
+ *
+ * The file is encrypted with a key that exists only in memory. Otherwise `deletionDeadline` would require erasing
+ * records from it, and a reader does not learn when another process erases a record.
  */
 import type { Cipheriv, KeyObject } from 'node:crypto';
 import { crypto } from '../../base/built-ins.ts';
@@ -22,7 +24,7 @@ interface Unwritten {
 
 export class SpillFile {
   size: number = 0;
-  /** Resolves when the writes so far have ended. Whoever appends waits for it, which bounds the memory. */
+  /** Resolves when the writes so far have ended. Callers of `append` await it, which bounds the unwritten bytes. */
   written: Promise<void> = Promise.resolve();
   readonly #place: SpillPlace;
   readonly #clock: Clock;
@@ -30,20 +32,20 @@ export class SpillFile {
   readonly #blocking = new BlockingReads();
   readonly #reads = new Set<Promise<unknown>>();
   readonly #counter = Buffer.alloc(CIPHER_BLOCK_BYTES);
-  /** Ascending. The last is being filled. */
+  /** The buffers that are not in the file yet, by ascending position. `append` is filling the last one. */
   readonly #unwritten: Unwritten[] = [];
   #key: KeyObject | undefined;
   #file: FileHandle | undefined;
   #isClosed = false;
 
-  /** `failed` must close it. */
+  /** `failed` is called when a read or a write fails, and must close this file. */
   constructor(place: SpillPlace, clock: Clock, failed: (error: unknown) => void) {
     this.#place = place;
     this.#clock = clock;
     this.#failed = failed;
   }
 
-  /** Returns the position of the copy. */
+  /** Copies `bytes` to the end, and returns the position at which they begin. */
   append(bytes: Uint8Array): number {
     const position = this.size;
     let last = this.#unwritten.at(-1);
@@ -58,7 +60,10 @@ export class SpillFile {
     return position;
   }
 
-  /** A range within one append; `undefined` once the file is closed. */
+  /**
+   * Reads a range, which must lie within the bytes of one `append`. Returns `undefined` if the read fails, or if it
+   * needs the file and that is closed.
+   */
   async read(position: number, length: number): Promise<Uint8Array | undefined> {
     const held = this.#unwritten.findLast((each) => each.position <= position);
     if (held !== undefined) return held.bytes.subarray(position - held.position, position - held.position + length);
@@ -89,7 +94,7 @@ export class SpillFile {
   /** Never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    // Otherwise a call that is under way could reach the next file with this descriptor.
+    // Wait for running reads and writes, which could otherwise hit another file that reuses the descriptor.
     await Promise.allSettled([this.written, ...this.#reads]);
     await this.#file?.close().catch(() => undefined);
   }
@@ -106,7 +111,7 @@ export class SpillFile {
     else this.#failed(`wrote ${count} of ${length} bytes`);
   }
 
-  /** It starts at the cipher block that holds `position`, and also decrypts. */
+  /** Returns a cipher that starts at the 16-byte cipher block holding `position`. In CTR mode it also decrypts. */
   #cipherAt(position: number): Cipheriv {
     this.#key ??= crypto().createSecretKey(this.#place.random.bytes(CIPHER_BLOCK_BYTES));
     this.#counter.writeUInt32BE(Math.floor(position / CIPHER_BLOCK_BYTES), CIPHER_BLOCK_BYTES - 4);

@@ -1,4 +1,7 @@
-/** The records of chunks as rows, each of which can be read, checked and decompressed by itself. */
+/**
+ * Converts the records of chunks to *rows* for the spill, and back. A row holds one record with its own checksum and
+ * compression, so a reader can fetch that record without the rest of its chunk.
+ */
 import { copyShort, viewOf } from '../../base/bytes.ts';
 import { CODEC, compress, decompressForNow } from '../../codec/compression.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
@@ -9,25 +12,28 @@ import { chunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
 import { originOf } from '../../read/fetch.ts';
 import type { ChunkSpan } from '../../read/plan.ts';
 
-/** The content is the key field and the value. It is compressed if it is shorter than they are. */
+/**
+ * The byte positions of a row's fields. `content` is the record's key, headers and value. No flag marks compression:
+ * the content is compressed if it is shorter than `keyWord` and `valueBytes` imply.
+ */
 const ROW = { checksum: 0, epoch: 4, timestamp: 8, keyWord: 16, valueBytes: 20, content: 24 } as const;
 const COMPRESSED_BYTES_MIN = 192;
-/** In place of the length of a row that 16 bits cannot hold. Such a record is read from its chunk. */
+/** Stands in `Rows.lengths` for a record too long for a 16-bit length. It gets no row, and is read from its chunk. */
 export const TOO_LONG = 0xffff;
 
 export interface Rows {
   readonly bytes: Uint8Array;
-  /** By offset; 0 where there is no record. */
+  /** The length of the row for each consecutive offset, or 0 where the offset has no record. */
   readonly lengths: Uint16Array;
 }
 
-/** `view` is valid only during the call. */
+/** Receives one record, which `content` locates in `view`. `view` is valid only during the call. */
 export type RecordTaker = (offset: number, epoch: number, view: DataView, content: RecordContent) => void;
 
 let bodyMemory: Uint8Array | undefined;
 let rowMemory: Uint8Array | undefined;
 
-/** Also shows each record to `take`. The result is valid until the next call. */
+/** Converts the chunks to rows, and passes each record to `take` on the way. The next call overwrites the result. */
 export function rowsOf(span: ChunkSpan, chunks: readonly StoredChunk[], take: RecordTaker): Rows {
   const lengths = new Uint16Array(span.nextOffset - span.firstOffset);
   const most = chunks.reduce((sum, { header }) => sum + header.rawBytes + ROW.content * header.recordCount, 0);
@@ -69,7 +75,7 @@ export function rowsOf(span: ChunkSpan, chunks: readonly StoredChunk[], take: Re
   return { bytes: bytes.subarray(0, end), lengths };
 }
 
-/** Returns false at a corrupt row. */
+/** Passes the record of each row to `take`. Stops and returns false at a corrupt row. */
 export function visitRows({ bytes, lengths }: Rows, firstOffset: number, take: RecordTaker): boolean {
   const view = viewOf(bytes);
   for (let index = 0, at = 0; index < lengths.length; at += lengths[index++] as number) {
@@ -94,7 +100,10 @@ export function visitRows({ bytes, lengths }: Rows, firstOffset: number, take: R
   return true;
 }
 
-/** Most rows are too short to repay a call of XXH64. Each step is a bijection, so any one changed word shows. */
+/**
+ * A simple hash, because most rows are too short to repay a call of XXH64. Each step is a bijection, so a change of any
+ * single word changes the result.
+ */
 function checksumOf(view: DataView, start: number, length: number): number {
   const end = start + length;
   let hash = length;

@@ -1,6 +1,17 @@
 /**
- * What the readers of a store's feeds have fetched before they need it: the records of chunks, and blocks of remote
- * objects. Objects never change, so nothing here goes stale. Anything may be dropped at any time.
+ * The spill keeps what the readers of a store's feeds have fetched before they need it.
+ *
+ * A window may want one record of a chunk that has hundreds. To decode each chunk only once, a reader would have to
+ * keep a chunk of every stream, which no fixed amount of memory can do. Smaller chunks would compress worse, and would
+ * still cost a request for each stream in each window. So the reader stores the chunk's records here as *rows*, one for
+ * each record, and later windows read exactly their rows. The spill also keeps *blocks*, which here are aligned ranges
+ * of remote objects.
+ *
+ * Both are found by object key and byte position. Objects never change, so the spill needs no invalidation, and serves
+ * successive HTTP requests without a cursor on the server. It may drop everything at any time, and readers then fetch
+ * from the objects again.
+ *
+ * The file takes the fetched records and 24 bytes for each. Memory takes 2 bytes for each offset and 128 for each span.
  */
 import { onAbort } from '../../base/abort-listeners.ts';
 import { messageOf } from '../../base/any-error.ts';
@@ -13,16 +24,22 @@ import type { ByteRange, ChunkSpan } from '../../read/plan.ts';
 import { SpillFile } from './spill-file.ts';
 import { type RecordTaker, type Rows, TOO_LONG, visitRows } from './spill-rows.ts';
 
-/** As in the block cache, which rounds every request to it. */
+/** The same size as in the object store's block cache, which rounds every request to whole blocks. */
 export const BLOCK_BYTES: number = 256 * KIB;
 const FILE_BYTES_MAX: number = 16 * GIB;
 const MEMORY_BYTES_MAX: number = 2 ** 26;
-/** Memory of a span or an object, besides the lengths of rows. */
+/** The estimated memory for the bookkeeping of one span, without its row lengths. An object counts four times this. */
 const ENTRY_BYTES = 128;
-/** The most offsets of a span. */
+/** A span that covers more offsets than this is not spilled. */
 export const SPAN_OFFSETS_MAX: number = 2 ** 16;
-/** A full spill that nobody drains is dropped once it has refused so many times its size. */
+/**
+ * A full spill that readers hardly use is dropped once the bytes that it has refused exceed this multiple of its size.
+ */
 const REFUSED_TIMES = 8;
+/**
+ * A timer checks the spill at this interval. It drops the spill if the disk has less free space than the file takes, or
+ * after `IDLE_LOOKS` checks without use (five minutes). A spill that has failed stays off for five minutes too.
+ */
 const LOOK_INTERVAL = 10_000;
 const IDLE_LOOKS = 30;
 
@@ -36,19 +53,19 @@ export interface SpillSource extends SpillPlace {
 interface KeptSpan {
   readonly position: number;
   readonly nextOffset: number;
-  /** Shared by many spans. The lengths of this one's rows begin at `at`. */
+  /** Row lengths, in an array that many spans share. The lengths of this span's rows begin at index `at`. */
   readonly table: Uint16Array;
   readonly at: number;
 }
 
 interface KeptObject {
-  /** By their position in the object. */
+  /** The spilled spans, by their byte position in the object. */
   readonly spans: Map<number, KeptSpan>;
   /** Positions in the file, by block number. */
   readonly blocks: Map<number, number>;
 }
 
-/** From one drop to the next. */
+/** Everything that the spill holds. `drop` discards it, and `admits` starts an empty one. */
 interface Content {
   readonly file: SpillFile;
   readonly objects: Map<string, KeptObject>;
@@ -65,21 +82,22 @@ export class Spill {
   readonly #source: SpillSource;
   #content: Content | undefined;
   #idleLooks = 0;
-  /** Of the last failure, by the monotonic clock. */
+  /** The time of the last failure, by the monotonic clock. */
   #failedAt = -Infinity;
 
   constructor(source: SpillSource) {
     this.#source = source;
   }
 
-  /** To be awaited after keeping something. */
+  /** Callers await this after `keepRows` or `keepBlocks`, so that unwritten bytes do not pile up in memory. */
   get written(): Promise<void> | undefined {
     return this.#content?.file.written;
   }
 
   /**
-   * Whether something may be kept now, which otherwise costs `bytes` to fetch again. Readers go round their streams,
-   * so to make room by evicting the oldest would drop just what they need next.
+   * Whether the spill takes more data now. `bytes` is what the caller must fetch again if it does not. A full spill
+   * evicts nothing: readers cycle through their streams, so the oldest data is just what they need next. Instead the
+   * spill starts over once it has served half of its size, or has refused too much.
    */
   admits(bytes: number): boolean {
     const { closing, clock } = this.#source;
@@ -112,7 +130,7 @@ export class Spill {
     objectOf(content, objectKey).spans.set(position, { position: file.append(bytes), nextOffset, table, at });
   }
 
-  /** Shows `take` the span's records in [`from`, `to`). After false, they must be read from the object. */
+  /** Passes the span's records in [`from`, `to`) to `take`. If it returns false, the caller must read the object. */
   async readRows(objectKey: string, span: ChunkSpan, from: number, to: number, take: RecordTaker): Promise<boolean> {
     const kept = this.#spanOf(objectKey, span);
     if (kept === undefined) return false;
@@ -131,7 +149,7 @@ export class Spill {
     return this.#content?.objects.get(objectKey)?.blocks.has(block) === true;
   }
 
-  /** `position` is that of a block. */
+  /** Stores bytes of an object as blocks. `position` must be a multiple of `BLOCK_BYTES`. */
   keepBlocks(objectKey: string, position: number, bytes: Uint8Array): void {
     const content = this.#content;
     for (let at = 0, block = position / BLOCK_BYTES; at < bytes.length; at += BLOCK_BYTES, block += 1) {
@@ -140,7 +158,7 @@ export class Spill {
     }
   }
 
-  /** A range of the object, unchecked; `undefined` unless all its blocks are here. */
+  /** Returns a range of the object without verifying it, or `undefined` if one of its blocks is not in the spill. */
   async readBlocks(objectKey: string, position: number, end: number): Promise<Uint8Array | undefined> {
     const parts: Uint8Array[] = [];
     for (let at = position; at < end;) {
