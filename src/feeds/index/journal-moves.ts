@@ -36,7 +36,7 @@ export interface JournalMoveParts {
   readonly storeId: Uint8Array;
   readonly background: Background;
   readonly room: Pick<Room, 'isFull'>;
-  /** Rejects unless `objects` is the object store in which this store's segments belong. */
+  /** Rejects unless this process may write segments to `objects`, which must belong to this store. */
   readonly admit: () => Promise<void>;
 }
 
