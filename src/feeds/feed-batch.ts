@@ -1,8 +1,8 @@
-/** A feed, batch by batch. */
+/** The batches that `Feed.readBatches` yields, and the iterator that fills them from a reader's windows. */
 import { Reading } from '../read/reading.ts';
 import { isPromise, type Soon } from '../read/steps.ts';
 import { type BatchRecord, ListBatch } from '../record/list-batch.ts';
-import type { FeedWindow } from './skip-removed/feed-window.ts';
+import type { SkippingWindow } from './skip-removed/skipping-window.ts';
 import type { FeedRecord } from './read-options.ts';
 
 /** Records of a feed, in the order of their positions. */
@@ -27,11 +27,14 @@ export class FeedBatch<
 
 /** @internal */
 export class FeedBatches extends Reading<FeedBatch> {
-  readonly #windows: Reading<FeedWindow>;
-  readonly #take: (window: FeedWindow | undefined) => FeedBatch | undefined;
+  readonly #windows: Reading<SkippingWindow>;
+  readonly #take: (window: SkippingWindow | undefined) => FeedBatch | undefined;
 
-  /** Taking a record reports the gap in front of it, so a batch has at most as many as are `wanted`. */
-  constructor(windows: Reading<FeedWindow>, wanted: () => number = () => Infinity) {
+  /**
+   * `wanted` limits the size of each batch. Taking a record from a window reports the gap in front of it, so records
+   * must not be taken before the caller wants them.
+   */
+  constructor(windows: Reading<SkippingWindow>, wanted: () => number = () => Infinity) {
     super();
     this.#windows = windows;
     this.#take = (window) => window && takeBatch(window, wanted());
@@ -47,7 +50,7 @@ export class FeedBatches extends Reading<FeedBatch> {
   }
 }
 
-function takeBatch(window: FeedWindow, most: number): FeedBatch {
+function takeBatch(window: SkippingWindow, most: number): FeedBatch {
   const records: FeedRecord[] = [];
   while (records.length < most && records.length < window.length) records.push(window.record(records.length));
   return new FeedBatch(records, window.isCaughtUp);

@@ -1,7 +1,8 @@
-/** Which feeds a store may have. */
+/** Checks the name and the prefix of a feed, and the limits on the number of feeds. */
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { MillraceError } from '../errors/millrace-error.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
-import { STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
+import { FEEDS_MAX, FEEDS_PER_STREAM_MAX, STREAM_NAME_BYTES_MAX } from '../limits/limits.ts';
 import { type FeedDescription, INDEX_NAME_PREFIX } from '../record/feed-definition.ts';
 import { checkName } from '../stream/name.ts';
 
@@ -17,7 +18,7 @@ export function checkFeedName(name: unknown): asserts name is string {
   checkName(name, 'feed name', STREAM_NAME_BYTES_MAX - INDEX_NAME_PREFIX.length);
 }
 
-/** Whether `name` is `feed/<name>`, as events give it for a feed. That feed may be deleted by now. */
+/** Whether `name` has the form `feed/<name>`, by which events name a feed. The feed need not exist. */
 export function namesFeed(name: unknown): boolean {
   if (typeof name !== 'string' || !name.startsWith(INDEX_NAME_PREFIX)) return false;
   try {
@@ -38,7 +39,7 @@ export function prefixOf(options: FeedOptions): string | undefined {
   return prefix;
 }
 
-/** For a new feed, which would stay empty. One that exists keeps its prefix. */
+/** Refuses a prefix that ends in `*`, because the feed would stay empty. Only new feeds are checked. */
 export function refusePattern(prefix: string): void {
   if (!prefix.endsWith('*')) return;
   const [given, meant] = [prefix, prefix.replace(/\*+$/, '')].map((text) => JSON.stringify(text));
@@ -49,4 +50,25 @@ export function checkSamePrefix(feed: FeedDescription, prefix: string = feed.pre
   if (prefix === feed.prefix) return;
   const [name, actual, given] = [feed.name, feed.prefix, prefix].map((text) => JSON.stringify(text));
   throw invalid(`feed ${name} has the prefix ${actual}, not ${given}: choose another name, or delete the feed first`);
+}
+
+/**
+ * Throws if the new feed would exceed the limit for the store or for one stream. A stream can be in seven feeds because
+ * the largest record leaves room for only seven pages in its slot of the ring.
+ */
+export function checkRoomForFeed(
+  existing: readonly Pick<FeedDescription, 'prefix'>[],
+  { name, prefix }: FeedDescription,
+): void {
+  const refuse = (limit: number, problem: string): never => {
+    const message = `feed ${JSON.stringify(name)} cannot be declared: ${problem}. Consumers can share a feed`;
+    throw new MillraceError('ERR_MILLRACE_TOO_MANY_STREAMS', message, { details: { feed: name, limit } });
+  };
+  if (existing.length >= FEEDS_MAX) refuse(FEEDS_MAX, `a store can have at most ${FEEDS_MAX} feeds`);
+  const prefixes = [prefix, ...existing.map((feed) => feed.prefix)];
+  for (const longer of prefixes.filter((other) => other.startsWith(prefix))) {
+    if (prefixes.filter((other) => longer.startsWith(other)).length <= FEEDS_PER_STREAM_MAX) continue;
+    const streams = `streams that start with ${JSON.stringify(longer)}`;
+    refuse(FEEDS_PER_STREAM_MAX, `${streams} are already in the maximum of ${FEEDS_PER_STREAM_MAX} feeds`);
+  }
 }

@@ -12,9 +12,10 @@ import { FrameMemory } from '../../record/frame-writer.ts';
 import { FrameChunker } from '../../segment/frame-chunker.ts';
 import { SegmentWriter } from '../../segment/writer.ts';
 
-const PAGE_WORK = 16;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { writtenPage: 16, readPage: 1, readByte: 1 / 32 };
 
-/** `journal` has pages from its first position on. Returns what to commit. */
+/** `journal` must hold the pages from its `firstPosition` on. Returns the segment's description for `commitObject`. */
 export async function writeJournalSegment(
   objects: ObjectStore,
   facts: { readonly storeId: Uint8Array; readonly objectKey: string; readonly createdAt: number },
@@ -34,7 +35,7 @@ export async function writeJournalSegment(
       const header = readFrameHeader(memory.view, 0);
       if (!chunker.fits(header)) await chunker.writeBefore(header);
       chunker.add(memory.bytes, memory.view, 0, header);
-      await slicer.spend(PAGE_WORK);
+      await slicer.spend(WORK.writtenPage);
     }
     await chunker.write();
     const runs = [writer.endRun()];
@@ -46,13 +47,15 @@ export async function writeJournalSegment(
   }
 }
 
-/** A missing page would shift all later positions. */
+/**
+ * Decodes the journal's entries. Throws if they do not add up, because a missing page would shift all later positions.
+ */
 async function entriesOf({ firstPosition, pages }: FeedJournal, streamId: number): Promise<FeedEntries> {
   const entries = new FeedEntries();
   let position = firstPosition;
   const reading = visit(
     pages,
-    ({ bytes }) => 1 + bytes.length / 32,
+    ({ bytes }) => WORK.readPage + WORK.readByte * bytes.length,
     ({ nextPosition, bytes }) => {
       position += readEntries(bytes, entries);
       if (position === nextPosition) return;

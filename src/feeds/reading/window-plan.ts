@@ -1,4 +1,7 @@
-/** The entries that a reader resolves together. Their positions outside gaps are numbered from 0, as slots. */
+/**
+ * Plans a window: reads entries from the index until the window is full, numbers their slots and groups them into
+ * strands.
+ */
 import { releaseIfWorthIt } from '../../base/release-memory.ts';
 import { Slicer } from '../../base/slices.ts';
 import { KIB } from '../../limits/limits.ts';
@@ -10,21 +13,26 @@ import { type SlotEntries, type Strand, StrandBuilder } from './strand.ts';
 export const STRANDS_MAX: number = 2 ** 15;
 const USUAL_ENTRY_BYTES = 6;
 const PAGES_BYTES_MAX: number = 256 * KIB;
+/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+const WORK = { entry: 0.25 };
 
 export class WindowPlan {
   strands: readonly Strand[] = [];
   slots: number = 0;
-  /** Where the next window begins. */
+  /** The position at which the next window begins. */
   nextPosition: number;
-  /** Whether the index had no more at hand. */
+  /** Whether the index returned fewer bytes than were requested, which means that the plan has reached its end. */
   isShort: boolean = false;
-  /** What the index marks as lost, as triples: the slot that follows, the first position and one past the last. */
+  /**
+   * The *holes*, which are gaps that the index records as lost. Each takes three numbers: the slot that follows it, its
+   * first position, and one past its last position.
+   */
   readonly holes: number[] = [];
   readonly #to: number;
   #slotsMax: number;
   #builder = new StrandBuilder();
   #columns: readonly Float64Array[] = [];
-  /** From each of these slots on, a position is its slot plus the shift of the same index. */
+  /** These map slots to positions: from the slot `#starts[i]` to the next start, position = slot + `#shifts[i]`. */
   readonly #starts: number[] = [];
   readonly #shifts: number[] = [];
   #stretch = 0;
@@ -44,7 +52,7 @@ export class WindowPlan {
     return entries;
   }
 
-  /** Frees the entries. Neither they nor the strands may be searched afterwards. */
+  /** Frees the memory of the entries. The strands and the result of `fill` must not be searched afterwards. */
   release(): void {
     this.#columns.forEach(releaseIfWorthIt);
   }
@@ -61,7 +69,7 @@ export class WindowPlan {
         this.#addPage(page, entries);
         if (this.#room() <= 0) return;
         bytes += page.bytes.length;
-        const pause = slicer.spend(entries.length / 4);
+        const pause = slicer.spend(WORK.entry * entries.length);
         if (pause !== undefined) await pause;
       }
       this.#loseTo(nextPosition);
@@ -69,7 +77,7 @@ export class WindowPlan {
     }
   }
 
-  /** The slots that are asked for must not descend. */
+  /** Returns the position of `slot`. Successive calls must not ask for lower slots. */
   positionOf(slot: number): number {
     if (slot === this.slots) return this.nextPosition;
     const starts = this.#starts;
@@ -89,15 +97,10 @@ export class WindowPlan {
       const passed = this.nextPosition - position;
       const count = entries.count(at) - passed;
       if (count <= 0) continue;
-      if (entries.streamId(at) === GAP) this.#loseTo(this.nextPosition + count);
-      else if (isGap(entries.streamId(at))) this.nextPosition += count;
-      else
-        this.#add(
-          entries.streamId(at),
-          entries.firstOffset(at) + passed,
-          Math.min(count, this.#room()),
-          entries.epoch(at),
-        );
+      const streamId = entries.streamId(at);
+      if (streamId === GAP) this.#loseTo(this.nextPosition + count);
+      else if (isGap(streamId)) this.nextPosition += count;
+      else this.#add(streamId, entries.firstOffset(at) + passed, Math.min(count, this.#room()), entries.epoch(at));
     }
   }
 
