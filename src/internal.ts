@@ -72,6 +72,6 @@ export { hasWal, holdsStore, refuseUnfinishedRestore } from './store/directory/f
 export { loadS3 } from './backends/s3/on-demand.ts';
 export { isRetryable, retryIf } from './object/retry.ts';
 export { missingObjectOf } from './store/missing-object.ts';
-export { isCompacted } from './compaction/common/generation.ts';
+export { decodeGeneration } from './record/generation.ts';
 export { describeSpared } from './backup/target/retention.ts';
 export { sparedBackupsOf } from './backup/entry.ts';

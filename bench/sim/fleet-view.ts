@@ -5,6 +5,7 @@ import { runFacts } from '../../src/compaction/view/view-loader.ts';
 import { runsOfObject } from '../../src/coordinator/queries/object-queries.ts';
 import type { ObjectRow } from '../../src/coordinator/state/rows.ts';
 import { keyOf, type State } from '../../src/coordinator/state/state.ts';
+import { decodeGeneration } from '../../src/record/generation.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 
 export class FleetView {
@@ -41,7 +42,7 @@ export class FleetView {
     return {
       key,
       bytes,
-      generation,
+      ...decodeGeneration(generation),
       committedAt,
       lastTimestamp: object.lastTimestamp,
       leased,
@@ -49,7 +50,6 @@ export class FleetView {
       liveRuns,
       liveBytes,
       supersededBytes,
-      isPacked: false,
       awaitsPacking: false,
       ...facts,
     };

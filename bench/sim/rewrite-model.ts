@@ -7,6 +7,7 @@ import type { Layout, LayoutParent, LayoutRun } from '../../src/compaction/rewri
 import { cleanBytesOf } from '../../src/compaction/common/sizes.ts';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 import type { Job, JobOutput, JobRun } from '../../src/coordinator/job.ts';
+import { encodeGeneration } from '../../src/record/generation.ts';
 import { CHUNK_HEADER_BYTES } from '../../src/segment/chunk-format.ts';
 import { SEGMENT_HEADER_BYTES } from '../../src/segment/format.ts';
 import { chunksOf } from './workload.ts';
@@ -40,7 +41,7 @@ export function modelOutputs(job: Job, layout: Layout, objectKeys: readonly stri
     });
     const bytes = cleanBytesOf(byteOffset - SEGMENT_HEADER_BYTES, runs.length, chunks);
     const key = required(objectKeys[index], 'an object key for each output');
-    return { key, bytes, checksum: '0'.repeat(16), generation, runs: written };
+    return { key, bytes, checksum: '0'.repeat(16), generation: encodeGeneration(generation), runs: written };
   });
 }
 

@@ -1,5 +1,5 @@
 import type { State } from '../../src/coordinator/state/state.ts';
-import { isCompacted } from '../../src/compaction/common/generation.ts';
+import { decodeGeneration, isCompacted } from '../../src/record/generation.ts';
 import type { Sample } from './measures.ts';
 
 /** Later generations are counted with the last. */
@@ -8,7 +8,7 @@ const GENERATIONS = 4;
 export function sampleOf(state: State, day: number): Sample {
   const generations = Array.from({ length: GENERATIONS }, () => 0);
   for (const { generation } of state.byState.committed) {
-    const merges = isCompacted({ generation }) ? GENERATIONS - 1 : Math.min(generation, GENERATIONS - 1);
+    const merges = isCompacted(decodeGeneration(generation)) ? GENERATIONS - 1 : Math.min(generation, GENERATIONS - 1);
     generations[merges]! += 1;
   }
   const { committedBytes, liveBytes, deletingBytes } = state;

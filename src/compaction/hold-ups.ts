@@ -3,7 +3,7 @@ import { inSlices, type Sliced } from '../base/slices.ts';
 import type { StreamCoordinator } from '../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../coordinator/select-streams.ts';
 import { warn } from '../errors/warnings.ts';
-import { isCompacted } from './common/generation.ts';
+import { isCompacted } from '../record/generation.ts';
 import type { StreamParts } from './view/stream-parts.ts';
 import type { CompactionView } from './view/view.ts';
 

@@ -6,6 +6,7 @@ import type { PlacedParent, StreamParents } from '../../src/compaction/rewrite/l
 import { CLASSES_MAX, combineClasses, OutputAssigner } from '../../src/compaction/job/output-assigner.ts';
 import { bucketOf, classOf } from '../../src/compaction/common/stream-class.ts';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
+import { decodeGeneration } from '../../src/record/generation.ts';
 import { STREAM_CONFIG_DEFAULT, type StreamConfig } from '../../src/record/stream-config.ts';
 import { DAY, HOUR } from './world.ts';
 
@@ -71,7 +72,7 @@ test('outputs hold one class each and about the target, and a large run stays wh
       const maxBytes = targetBytes * 4;
       const parents = lengths.map((byteLength, index): PlacedParent => ({
         run: { byteLength } as FoundRun,
-        generation: 0,
+        ...decodeGeneration(0),
         className: `class ${index % 3}`,
         keys: 'all',
       }));

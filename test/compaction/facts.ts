@@ -5,19 +5,22 @@ import type { PlanRequest } from '../../src/compaction/plan/plan-groups.ts';
 import { type StreamPart, StreamParts } from '../../src/compaction/view/stream-parts.ts';
 import type { CompactionView, ObjectFacts } from '../../src/compaction/view/view.ts';
 import { MIB } from '../../src/limits/limits.ts';
+import { decodeGeneration } from '../../src/record/generation.ts';
 import { START } from './world.ts';
+
+/** `generation` is the stored number. */
+export type GivenFacts = Partial<ObjectFacts> & { readonly generation?: number };
 
 let number = 0;
 
 /** A whole object of appends, committed `age` ago. */
-export function object(age: number, facts: Partial<ObjectFacts> = {}): ObjectFacts {
+export function object(age: number, { generation = 0, ...facts }: GivenFacts = {}): ObjectFacts {
   number += 1;
   const bytes = facts.bytes ?? 8 * MIB;
   return {
     key: `object ${String(number).padStart(8, '0')}`,
     bytes,
-    generation: 0,
-    isPacked: false,
+    ...decodeGeneration(generation),
     awaitsPacking: false,
     committedAt: START - age,
     lastTimestamp: START - age,

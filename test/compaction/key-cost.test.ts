@@ -1,9 +1,9 @@
 /** What key compaction writes depends on the streams that change, not on those beside them or on the store's age. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { COMPACTED_GENERATION } from '../../src/coordinator/job.ts';
 import { ONE_RUN } from '../../src/coordinator/coordinator.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
+import { COMPACTED_GENERATION } from '../../src/record/generation.ts';
 import type { StreamConfig } from '../../src/record/stream-config.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { DAY, HOUR, keyed, type Part, World } from './world.ts';

@@ -4,6 +4,7 @@ import { suite, test } from 'node:test';
 import * as fc from 'fast-check';
 import type { LayoutOutput, LayoutParent, LayoutRun } from '../../src/compaction/rewrite/layout.ts';
 import { jobOutput, serializeLayout, deserializeLayout } from '../../src/compaction/rewrite/layout-message.ts';
+import { decodeGeneration, encodeGeneration } from '../../src/record/generation.ts';
 import { serializeRun, RUN_COLUMNS } from '../../src/record/run-columns.ts';
 
 const natural = fc.maxSafeNat();
@@ -39,7 +40,10 @@ const runs: fc.Arbitrary<LayoutRun> = fc.record(
 );
 
 const outputs: fc.Arbitrary<LayoutOutput[]> = fc.array(
-  fc.record({ generation: fc.nat(65_535), runs: fc.array(runs, { minLength: 1, maxLength: 5 }) }, plain),
+  fc.record(
+    { generation: fc.nat(65_535).map(decodeGeneration), runs: fc.array(runs, { minLength: 1, maxLength: 5 }) },
+    plain,
+  ),
   { maxLength: 4 },
 );
 
@@ -78,7 +82,7 @@ suite('a job that crosses threads', () => {
             trackingSnapshot: output.runs[index]?.snapshot,
             parents: output.runs[index]?.parents.map(({ objectKey, byteOffset }) => ({ objectKey, byteOffset })),
           }));
-          assert.deepEqual(found, { ...answer, generation: output.generation, runs: expected });
+          assert.deepEqual(found, { ...answer, generation: encodeGeneration(output.generation), runs: expected });
         }
       }),
     );

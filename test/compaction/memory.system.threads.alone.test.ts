@@ -20,6 +20,7 @@ import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import type { ObjectStore } from '../../src/object/object-store.ts';
 import { writerMemoryOf } from '../../src/backends/s3/options.ts';
+import { decodeGeneration, type Generation } from '../../src/record/generation.ts';
 import { TRACKING_ENTRY } from '../../src/record/tracking-format.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { shortOrLong } from '../support/length.ts';
@@ -218,7 +219,7 @@ function jobOf({ inputs, classes, streams, runBytes, keyed, outputBytes = Infini
   readonly inputs: readonly { readonly key: string; readonly bytes: number }[];
 } {
   const keys = Array.from({ length: inputs }, (_, index) => `input-${index}`);
-  const outputs: { generation: number; runs: LayoutRun[] }[] = [];
+  const outputs: { generation: Generation; runs: LayoutRun[] }[] = [];
   const current: { output: number; bytes: number }[] = [];
   const outputFor = (className: number): number => {
     const place = current[className];
@@ -226,7 +227,7 @@ function jobOf({ inputs, classes, streams, runBytes, keyed, outputBytes = Infini
       place.bytes += runBytes;
       return place.output;
     }
-    current[className] = { output: outputs.push({ generation: 1, runs: [] }) - 1, bytes: runBytes };
+    current[className] = { output: outputs.push({ generation: decodeGeneration(1), runs: [] }) - 1, bytes: runBytes };
     return outputs.length - 1;
   };
   for (let stream = 0; stream < streams; stream += 1) {

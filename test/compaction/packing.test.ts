@@ -5,16 +5,18 @@ import { suite, test, type TestContext } from 'node:test';
 import { ManualClock } from '../../src/base/clock.ts';
 import { AppendLoad } from '../../src/compaction/append-load.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
-import { isPacked } from '../../src/compaction/common/generation.ts';
 import type { PlanRequest } from '../../src/compaction/plan/plan-groups.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import type { OpenOptions, Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
+import { decodeGeneration } from '../../src/record/generation.ts';
 import { until } from '../support/child-processes.ts';
 import { codecsByStream } from '../support/stored-codecs.ts';
 import { collect, StoreFolder } from '../support/test-store.ts';
-import { object, planJobs, viewOf } from './facts.ts';
+import { type GivenFacts, object, planJobs, viewOf } from './facts.ts';
 import { HOUR, MINUTE, plain, World } from './world.ts';
+
+const isFlagged = ({ generation }: { generation: number }) => decodeGeneration(generation).isPacked;
 
 const FORCE = { force: true };
 const WAL = { wal: { slots: 2, slotBytes: 2 * MIB, flushInterval: HOUR } };
@@ -109,7 +111,7 @@ test('background merges copy while appends are fast, and pack later', async (t) 
   for (let round = 0; round < 2; round += 1) await world.append({ streamId, records: plain(2_000) });
   const agent = world.agent({ minFirstGenerationAge: 0, maxFirstGenerationAge: 0, interval: 100 });
   t.after(() => agent.stop());
-  const flags = async () => (await world.coordinator.listObjects({ state: 'committed' })).map(isPacked).join();
+  const flags = async () => (await world.coordinator.listObjects({ state: 'committed' })).map(isFlagged).join();
   const reaches = (expected: string) =>
     until(expected, async () => {
       world.clock.advance(10);
@@ -138,7 +140,7 @@ test('appends that never slow down put packing off only for an hour', async (t) 
   await until('the object is packed', async () => {
     void agent.admit([{ records: 1, userBytes: 2 ** 50 }]);
     world.clock.advance(10);
-    return (await world.coordinator.listObjects({ state: 'committed' })).every(isPacked);
+    return (await world.coordinator.listObjects({ state: 'committed' })).every(isFlagged);
   });
 });
 
@@ -163,7 +165,7 @@ suite('the planner', () => {
     planJobs({ view: viewOf(objects), settings: compactionSettings(), packedBytes: Infinity, ...request }).map(
       ({ hints, inputKeys }) => `${hints['reason']} ${inputKeys.length} ${hints['packs'] === true}`,
     );
-  const many = (count: number, facts: Partial<ObjectFacts>): ObjectFacts[] =>
+  const many = (count: number, facts: GivenFacts): ObjectFacts[] =>
     Array.from({ length: count }, () => object(HOUR, { awaitsPacking: true, ...facts }));
 
   test('packs a flushed object by itself when a merge is overdue, unless it is a single page', () => {

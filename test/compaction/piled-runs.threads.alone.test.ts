@@ -55,7 +55,7 @@ test('the copies of a byte stay below the logarithm of the flushes, with a milli
     for (const { inputKeys } of planJobs({ view: viewOf(objects, undefined, streams), settings })) {
       const inputs = objects.filter(({ key }) => inputKeys.includes(key));
       const bytes = inputs.reduce((sum, input) => sum + input.bytes, 0);
-      const generation = Math.max(...inputs.map((input) => input.generation)) + 1;
+      const generation = Math.max(...inputs.map((input) => input.merges)) + 1;
       objects = [...objects.filter((kept) => !inputs.includes(kept)), object(0, { ...flushed, bytes, generation })];
       copied += bytes;
     }

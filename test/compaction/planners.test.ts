@@ -9,9 +9,10 @@ import { planShare } from '../../src/compaction/plan/plan-share.ts';
 import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import type { StreamPart } from '../../src/compaction/view/stream-parts.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
-import { COMPACTED_GENERATION, type JobPlan } from '../../src/coordinator/job.ts';
+import type { JobPlan } from '../../src/coordinator/job.ts';
 import { GIB, KIB, MIB } from '../../src/limits/limits.ts';
-import { object, partsOf, planJobs, viewOf } from './facts.ts';
+import { COMPACTED_GENERATION, isFirstGeneration } from '../../src/record/generation.ts';
+import { type GivenFacts, object, partsOf, planJobs, viewOf } from './facts.ts';
 import { DAY, HOUR, MINUTE, START } from './world.ts';
 import { anyShare } from '../support/any-share.ts';
 
@@ -25,7 +26,7 @@ function plan(
   return planJobs({ view: viewOf(objects, now), settings, ...rest });
 }
 
-const many = (count: number, age: number, facts: Partial<ObjectFacts> = {}): ObjectFacts[] =>
+const many = (count: number, age: number, facts: GivenFacts = {}): ObjectFacts[] =>
   Array.from({ length: count }, (_, index) => object(age - index, facts));
 const keysOf = (objects: readonly ObjectFacts[]): string[] => objects.map(({ key }) => key);
 
@@ -329,7 +330,7 @@ test('no plan takes an object twice, a leased one, or more than a job may have',
       for (const { kind, inputKeys } of jobs) {
         const inputs = inputKeys.map((key) => byKey.get(key) as ObjectFacts);
         assert.ok(inputs.length > 0 && inputs.every(({ leased }) => !leased));
-        const isFirst = inputs.every(({ generation }) => generation === 0);
+        const isFirst = inputs.every(isFirstGeneration);
         const most = kind === 'keyCompaction' ? JOB_LIMITS.streamInputs : kind === 'merge' && isFirst ? 32 : 8;
         assert.ok(inputs.length <= most, `${inputs.length} inputs of a ${kind}`);
         const sum = (value: (facts: ObjectFacts) => number): number =>

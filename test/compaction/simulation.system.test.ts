@@ -11,6 +11,7 @@ import { bucketOf, classOf } from '../../src/compaction/common/stream-class.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';
 import { GIB, MIB } from '../../src/limits/limits.ts';
+import { isFirstGeneration } from '../../src/record/generation.ts';
 import { STREAM_CONFIG_DEFAULT } from '../../src/record/stream-config.ts';
 import { object, planJobs, viewOf } from './facts.ts';
 import { DAY, MINUTE, START } from './world.ts';
@@ -43,7 +44,7 @@ class Fleet {
       this.#expire();
       const plans = planJobs({ view: viewOf(this.objects, this.now), settings: this.settings });
       for (const plan of plans) this.#carryOut(plan);
-      const small = this.objects.filter(({ generation }) => generation === 0);
+      const small = this.objects.filter(isFirstGeneration);
       this.oldestSmall = Math.max(this.oldestSmall, ...small.map(({ committedAt }) => this.now - committedAt));
     }
   }
@@ -66,7 +67,7 @@ class Fleet {
     const inputs = this.objects.filter(({ key }) => keys.has(key));
     assert.equal(inputs.length, inputKeys.length, 'every input exists and is taken once');
     this.objects = this.objects.filter(({ key }) => !keys.has(key));
-    const generation = Math.max(...inputs.map((input) => input.generation)) + (kind === 'merge' ? 1 : 0);
+    const generation = Math.max(...inputs.map((input) => input.merges)) + (kind === 'merge' ? 1 : 0);
     const classes = new Map<string, number>();
     for (const { className, bytes } of inputs) {
       const parts = className === 'mixed' ? this.#split(bytes) : [[className, bytes] as const];

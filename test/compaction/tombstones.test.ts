@@ -4,9 +4,9 @@ import { suite, test } from 'node:test';
 import { SeededRandom } from '../../src/base/random.ts';
 import { runPlan } from '../../src/compaction/job/job-run.ts';
 import { type CompactionOptions, compactionSettings } from '../../src/compaction/common/settings.ts';
-import { TOMBSTONE_FREE_GENERATION } from '../../src/compaction/common/generation.ts';
 import { ViewLoader } from '../../src/compaction/view/view-loader.ts';
-import { COMPACTED_GENERATION, type JobKind } from '../../src/coordinator/job.ts';
+import type { JobKind } from '../../src/coordinator/job.ts';
+import { COMPACTED_GENERATION, TOMBSTONE_FREE_GENERATION } from '../../src/record/generation.ts';
 import { object, partsOf, planJobs, viewOf } from './facts.ts';
 import { DAY, HOUR, keyed, START, World, type WrittenRecord } from './world.ts';
 

@@ -17,7 +17,7 @@ import {
   summed,
   surveyOf,
 } from '../../coordinator/garbage-survey.ts';
-import { type CutStamp, PACKED_FLAG, type StreamRange } from '../../coordinator/job.ts';
+import type { CutStamp, StreamRange } from '../../coordinator/job.ts';
 import { describeDeadline, DEADLINE_FLAG_BASE, DEADLINE_FLAGS_FROM } from '../../coordinator/object-deadline.ts';
 import { BLOCK, blockOf, firstIdOf } from './change-notes.ts';
 import { timeOf } from './keep-time.ts';
@@ -28,6 +28,7 @@ import { type BlockRow, Poll, type Within } from './polls.ts';
 import type { JobInputRecord, ObjectRecord } from './records.ts';
 import { toFoundRun, type KeyedRun } from './stream-queries.ts';
 import { CONSUMER_NAME_PREFIX } from '../../record/consumer-state.ts';
+import { PACKED_FLAG } from '../../record/generation.ts';
 
 const CUT_BLOCK_STREAMS = 1024;
 const IS_CUT = `(stream.first_offset > 0 OR stream.epoch > 0) AND run.records > 0

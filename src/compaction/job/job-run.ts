@@ -10,6 +10,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { isOutage, retryIf } from '../../object/retry.ts';
 import { isEarly } from '../../base/early-time.ts';
+import { decodeGeneration, isCompacted, keepsTombstones } from '../../record/generation.ts';
 import { DateMarkers, undatedRunsOf } from '../common/date-markers.ts';
 import type { DeadEntries } from '../rewrite/page-rewriter.ts';
 import type { Layout, SerializedLayout } from '../rewrite/layout.ts';
@@ -19,7 +20,6 @@ import type { Sleep } from '../common/pace.ts';
 import type { CompactionRunner, RewriteCounters, RewriteJob, RewriteResult } from '../rewrite/rewrite-job.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { needsOf } from '../common/needs.ts';
-import { isCompacted, isPacked, keepsTombstones } from '../common/generation.ts';
 import { neededTracking } from '../common/tracking-runs.ts';
 
 export interface JobEnvironment {
@@ -122,7 +122,9 @@ class JobRun {
         runsRemoved: outputs.reduce((left, { runs }) => left - runs.length, inputRuns),
         completeTo,
         heldFrom,
-        uncompactedKeys: outputs.filter((output) => !isCompacted(output)).map(({ key }) => key),
+        uncompactedKeys: outputs
+          .filter(({ generation }) => !isCompacted(decodeGeneration(generation)))
+          .map(({ key }) => key),
       };
     } catch (error) {
       await this.#giveUp();
@@ -159,7 +161,7 @@ class JobRun {
     const needed = await this.#neededTracking();
     const hasLag = this.#job.streams.some(({ stream }) => stream.config.keyCompaction?.minLag !== undefined);
     const commits = await this.#commitTimes(
-      ({ runs }) => hasLag && runs.some((run) => isEarly(run.firstTimestamp, now)),
+      this.#job.inputs.filter(({ runs }) => hasLag && runs.some((run) => isEarly(run.firstTimestamp, now))),
     );
     const layout = await inSlices(
       planLayout(this.#job, needed, this.#environment.settings, now, commits),
@@ -216,6 +218,7 @@ class JobRun {
     if (layout.outputs.length > 0) {
       this.#keys = (await coordinator.reserveObjects(layout.outputs.length)).keys;
     }
+    const inputs = this.#job.inputs.map(({ key, generation }) => ({ key, ...decodeGeneration(generation) }));
     const rewrite: RewriteJob = {
       type: 'rewrite',
       kind: this.#job.kind,
@@ -229,8 +232,8 @@ class JobRun {
       deadEntries: this.#environment.deadEntries,
       tombstoneRetention: settings.tombstoneRetention,
       streamRetentions,
-      compactedAt: await this.#commitTimes(keepsTombstones),
-      packedKeys: new Set(this.#job.inputs.filter(isPacked).map(({ key }) => key)),
+      compactedAt: await this.#commitTimes(inputs.filter(keepsTombstones)),
+      packedKeys: new Set(inputs.filter(({ isPacked }) => isPacked).map(({ key }) => key)),
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
       mayWait: this.#environment.mayWait === true,
@@ -242,10 +245,10 @@ class JobRun {
     return runner.rewrite(rewrite);
   }
 
-  async #commitTimes(isWanted: (input: Job['inputs'][number]) => boolean): Promise<Map<string, number>> {
+  async #commitTimes(inputs: readonly { readonly key: string }[]): Promise<Map<string, number>> {
     const markers = new DateMarkers(this.#environment.coordinator);
     const times = new Map<string, number>();
-    await sideBySide(this.#job.inputs.filter(isWanted), async ({ key }) => {
+    await sideBySide(inputs, async ({ key }) => {
       times.set(key, await markers.committedAt(key));
     });
     return times;

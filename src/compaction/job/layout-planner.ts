@@ -2,10 +2,19 @@
 import { required } from '../../base/assert.ts';
 import { atOnce, type Sliced } from '../../base/slices.ts';
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
-import { type Job, type JobStream, PACKED_FLAG, plainGeneration } from '../../coordinator/job.ts';
+import type { Job, JobStream } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unpackedForm } from '../../record/chunk-form.ts';
 import { isHiddenName } from '../../record/feed-definition.ts';
+import {
+  decodeGeneration,
+  type Generation,
+  isCompacted,
+  isFirstGeneration,
+  jointGeneration,
+  keepsTombstones,
+  MERGES_MAX,
+} from '../../record/generation.ts';
 import type { Mutable } from '../../record/run-columns.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import { datedRun, periodEnd, periodOf, ripeAt, trustedTime } from '../common/key-lag.ts';
@@ -14,14 +23,6 @@ import { OutputAssigner } from './output-assigner.ts';
 import { needsOf } from '../common/needs.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { largeRunBytes } from '../common/sizes.ts';
-import {
-  compactedGeneration,
-  isCompacted,
-  isPacked,
-  jointGeneration,
-  keepsTombstones,
-  mergesOf,
-} from '../common/generation.ts';
 import { classOf, compactedClass, keyedClass, largeClass } from '../common/stream-class.ts';
 import { runName } from '../common/tracking-runs.ts';
 
@@ -53,7 +54,7 @@ export function* planLayout(
   const streams = yield* parentsByStream(job, settings, now, commits);
   const assigner = new OutputAssigner(streams, settings);
   const runs: LayoutRun[][] = [];
-  const generations: number[] = [];
+  const generations: Generation[] = [];
   const dropped: RunReference[] = [];
   for (const stream of streams) {
     yield 2 + stream.parents.length / 2;
@@ -77,8 +78,8 @@ export function* planLayout(
   const outputs = [...runs.keys()].flatMap((index) => {
     const contents = runs[index];
     if (contents === undefined) return [];
-    const flag = contents.some(({ compression }) => compression === 'zstd') ? PACKED_FLAG : 0;
-    return [{ generation: (generations[index] ?? 0) + flag, runs: contents }];
+    const isPacked = contents.some(({ compression }) => compression === 'zstd');
+    return [{ generation: { ...required(generations[index], 'a run has parents'), isPacked }, runs: contents }];
   });
   const completeTo = streams[0]?.parents.findLast(({ keys }) => keys === 'complete')?.run.endOffset ?? 0;
   const heldFrom = streams[0]?.parents.find(({ period }) => period !== undefined)?.run.firstOffset;
@@ -99,7 +100,9 @@ function* parentsByStream(
   const found = new Map<number, Mutable<PlacedParent>[]>();
   for (const { stream } of job.streams) found.set(stream.streamId, []);
   for (const { runs, generation } of job.inputs) {
-    for (const run of runs) found.get(run.streamId)?.push({ run, generation, className: '', keys: 'all', stretch: 0 });
+    const { merges, keyState, isPacked } = decodeGeneration(generation);
+    for (const run of runs)
+      found.get(run.streamId)?.push({ run, merges, keyState, isPacked, className: '', keys: 'all', stretch: 0 });
     yield runs.length / 2;
   }
   const streams: StreamParents[] = [];
@@ -177,7 +180,7 @@ function classify(
     if (takesPart || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
   }
   // Keeping packed data packed costs next to nothing.
-  const packs = needsOf(job).packs === true || parents.every(isPacked);
+  const packs = needsOf(job).packs === true || parents.every(({ isPacked }) => isPacked);
   const compression = packs && config.compression === 'zstd' ? 'zstd' : unpackedForm({ name, config });
   return { streamId, compression, isHidden: isHiddenName(name), firstOffset, parents };
 }
@@ -251,13 +254,13 @@ function layOutRun(
 }
 
 /** Generation 0 is for objects of appends alone. Merged inline objects are what one flush could have written. */
-function generationOf(job: Job, { run, generation: stored, keys }: PlacedParent): number {
-  if (isInlineKey(run.objectKey)) return 0;
-  const generation = plainGeneration(stored);
-  // The count of merges must not carry into what a generation says about keys.
-  const next = job.kind === 'merge' && mergesOf(generation + 1) > 0 ? generation + 1 : Math.max(1, generation);
-  if (keys === 'complete') return compactedGeneration(job.kind === 'keyCompaction' ? 0 : mergesOf(next), false);
+function generationOf(job: Job, parent: PlacedParent): Generation {
+  const { run, keys, keyState, isPacked } = parent;
+  if (isInlineKey(run.objectKey)) return { merges: 0, keyState: 'uncompacted', isPacked };
   // The tombstones of a stream that no longer compacts keys would make the output due again and again.
-  const isExpiry = job.kind === 'keyCompaction' && needsOf(job).compacted === true && job.inputs.length === 1;
-  return isExpiry && isCompacted({ generation }) ? compactedGeneration(0, false) : next;
+  const isExpiry = needsOf(job).compacted === true && job.inputs.length === 1 && isCompacted(parent);
+  if (job.kind === 'keyCompaction' && (keys === 'complete' || isExpiry))
+    return { merges: 0, keyState: 'tombstoneFree', isPacked };
+  const merges = Math.min(MERGES_MAX, parent.merges + (job.kind === 'merge' || isFirstGeneration(parent) ? 1 : 0));
+  return { merges, keyState: keys === 'complete' ? 'tombstoneFree' : keyState, isPacked };
 }

@@ -1,5 +1,6 @@
 /** Every job packs, unless merges are behind. An object that no such job takes is rewritten for that alone. */
 import { PAGE_BYTES } from '../../base/bytes.ts';
+import { isFirstGeneration } from '../../record/generation.ts';
 import { runBound } from '../common/job-limits.ts';
 import { groupsOf, liveBytesOf, liveRunsOf, type Plan, type PlanContext, planOf } from './plan-groups.ts';
 
@@ -25,7 +26,7 @@ export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
     // Objects are whole pages.
     if (!object.awaitsPacking || object.cleanBytes <= PAGE_BYTES || object.liveBytes > maxBytes) return false;
     const age = view.now - object.committedAt;
-    return isLoaded ? age >= OVERDUE_AGE : force || object.generation > 0 || age >= settings.maxFirstGenerationAge;
+    return isLoaded ? age >= OVERDUE_AGE : force || !isFirstGeneration(object) || age >= settings.maxFirstGenerationAge;
   });
   const groups = groupsOf(due, { maxInputs: settings.maxInputs, maxBytes: Math.min(maxBytes, settings.targetBytes) });
   const own = groups.slice(0, isCall ? idleWorkers : Math.min(1, idleWorkers)).map((group) => {

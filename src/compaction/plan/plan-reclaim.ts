@@ -2,8 +2,8 @@
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
+import { isCompacted } from '../../record/generation.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
-import { isCompacted } from '../common/generation.ts';
 import type { PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction } from './plan-keys.ts';
 import type { ObjectFacts } from '../view/view.ts';

@@ -1,6 +1,6 @@
 /** Tombstones expire in any job that rewrites them. An object that no job takes is rewritten for their sake. */
 import type { Sliced } from '../../base/slices.ts';
-import { isCompacted, keepsTombstones } from '../common/generation.ts';
+import { isCompacted, keepsTombstones } from '../../record/generation.ts';
 import { trustedTime } from '../common/key-lag.ts';
 import type { Needs } from '../common/needs.ts';
 import type { CompactionView, ObjectFacts } from '../view/view.ts';

@@ -2,6 +2,7 @@
  * Decides what is to be done: pure, from a view of the objects to jobs, most urgent first. No object is in two of them.
  */
 import type { Sliced } from '../../base/slices.ts';
+import { isFirstGeneration } from '../../record/generation.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
 import type { Plan, Planner, PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction, planKeyDeadlines, planOverfull } from './plan-keys.ts';
@@ -34,13 +35,13 @@ const PLANNERS: readonly Planner[] = [
 export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
   const { view, streamId, force = false, requestedAt = Infinity, limits = JOB_LIMITS, busy } = request;
   // Under steady appends, a call that took on later flushes would never end.
-  const isLater = ({ generation, committedAt }: ObjectFacts): boolean => generation === 0 && committedAt > requestedAt;
+  const isLater = (object: ObjectFacts): boolean => isFirstGeneration(object) && object.committedAt > requestedAt;
   const isWanted = (object: ObjectFacts): boolean => streamId === undefined || holdsStream(object, streamId);
   const grace = request.keepsDumps === true ? DUMP_GRACE : graceOf(request.settings);
   const isShortened = (view.shortestDeadline ?? Infinity) < grace.leastDeadline;
   const settings = { ...request.settings, deleteGrace: isShortened ? shortGrace(grace.length) : grace.length };
   const { minAge } = settings;
-  const isRipe = (object: ObjectFacts): boolean => object.generation === 0 || view.now - object.committedAt >= minAge;
+  const isRipe = (object: ObjectFacts): boolean => isFirstGeneration(object) || view.now - object.committedAt >= minAge;
   let free = view.objects.filter((object) => !object.leased && !isLater(object) && isWanted(object));
   let plans: Plan[] = [];
   for (const [rank, planner] of PLANNERS.entries()) {

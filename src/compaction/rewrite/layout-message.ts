@@ -7,6 +7,7 @@ import type { JobOutput, JobRun } from '../../coordinator/job.ts';
 import type { RunReference } from '../../coordinator/coordinator.ts';
 import { type Mutable, numberAt, RUN_COLUMNS, deserializeRun } from '../../record/run-columns.ts';
 import { type ChunkForm, CHUNK_FORMS } from '../../record/chunk-form.ts';
+import { encodeGeneration, isCompacted } from '../../record/generation.ts';
 import type {
   LayoutOutput,
   LayoutOutputs,
@@ -16,7 +17,6 @@ import type {
   SerializedOutput,
 } from './layout.ts';
 import type { WrittenOutput } from './rewrite-job.ts';
-import { withTombstones } from '../common/generation.ts';
 
 const KEYS: readonly LayoutRun['keys'][] = ['all', 'latest', 'complete'];
 
@@ -148,7 +148,8 @@ export function jobOutput(serialized: SerializedLayout, number: number, written:
     firstRun,
   } = required(serialized.outputs[number], 'an output of the layout');
   const { key, bytes, checksum, runs: numbers, hasTombstones } = written;
-  const generation = hasTombstones ? withTombstones(planned) : planned;
+  const keyState = hasTombstones && isCompacted(planned) ? 'tombstones' : planned.keyState;
+  const generation = encodeGeneration({ ...planned, keyState });
   assert(numbers.length === count * RUN_COLUMNS, 'an output has the runs of its layout');
   const runs = Array.from({ length: count }, (_, index): JobRun => {
     const run = deserializeRun(numbers, index * RUN_COLUMNS) as Mutable<JobRun>;

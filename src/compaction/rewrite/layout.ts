@@ -4,6 +4,7 @@
  */
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
 import type { ChunkForm } from '../../record/chunk-form.ts';
+import type { Generation } from '../../record/generation.ts';
 
 /** An input run as the executor reads it: what the coordinator says of it, or a part of that. */
 export interface LayoutParent extends RunReference {
@@ -39,7 +40,7 @@ export interface LayoutRun {
 
 export interface LayoutOutput {
   /** Provided that key compaction leaves no tombstone in it. */
-  readonly generation: number;
+  readonly generation: Generation;
   /** By stream and offset. */
   readonly runs: readonly LayoutRun[];
 }
@@ -70,17 +71,15 @@ export interface SerializedLayout {
 }
 
 export interface SerializedOutput {
-  readonly generation: number;
+  readonly generation: Generation;
   /** How many, and the number of the first one. */
   readonly runs: number;
   readonly firstRun: number;
 }
 
 /** An input run with what decides its place. */
-export interface PlacedParent {
+export interface PlacedParent extends Generation {
   readonly run: FoundRun;
-  /** Of its object. */
-  readonly generation: number;
   readonly className: string;
   readonly keys: LayoutRun['keys'];
   /** Parents with different numbers have a run between them that is not in the job. */

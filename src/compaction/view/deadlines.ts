@@ -3,8 +3,8 @@ import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { isEarly } from '../../base/early-time.ts';
 import { mayBeDue, SHORT_DEADLINE } from '../../coordinator/object-deadline.ts';
+import { isCompacted, isFirstGeneration } from '../../record/generation.ts';
 import type { CompactionSettings } from '../common/settings.ts';
-import { isCompacted } from '../common/generation.ts';
 import { CLEANER_INTERVAL, shortGrace } from './grace.ts';
 import type { StreamPart } from './stream-parts.ts';
 import type { ObjectFacts } from './view.ts';
@@ -83,9 +83,9 @@ export function orphanedDeadlineOf(object: ObjectDescription, dead: readonly Dea
  * When the values that a part's records may replace must be gone; `Infinity` without a deadline. A record is no younger
  * than its object, and its timestamp outlasts the merges that renew that.
  */
-function replacedBy({ generation, committedAt }: ObjectFacts, part: StreamPart): number {
-  if (isCompacted({ generation }) || part.records === 0) return Infinity;
-  return Math.min(committedAt, part.firstTimestamp) + (part.deletionDeadline ?? Infinity);
+function replacedBy(object: ObjectFacts, part: StreamPart): number {
+  if (isCompacted(object) || part.records === 0) return Infinity;
+  return Math.min(object.committedAt, part.firstTimestamp) + (part.deletionDeadline ?? Infinity);
 }
 
 /**
@@ -99,12 +99,13 @@ export function keyDeadlineStart(
   settings: CompactionSettings,
 ): number {
   const due = replacedBy(object, part);
-  const isDated = due === Infinity || (object.generation === 0 && part.firstTimestamp <= object.committedAt);
+  const isDated = due === Infinity || (isFirstGeneration(object) && part.firstTimestamp <= object.committedAt);
   return deadlineStart(isDated ? due : Math.min(due, compactedAt + (part.deletionDeadline ?? Infinity)), settings);
 }
 
 /** The earliest deadline that the object carries; `Infinity` without any. */
-export function deadlineOf({ rewriteBy = Infinity, generation, committedAt, keyedParts }: ObjectFacts): number {
-  if (isCompacted({ generation })) return rewriteBy;
+export function deadlineOf(object: ObjectFacts): number {
+  const { rewriteBy = Infinity, committedAt, keyedParts } = object;
+  if (isCompacted(object)) return rewriteBy;
   return Math.min(rewriteBy, keyedParts.earliestDue, committedAt + keyedParts.shortestDeadline);
 }

@@ -1,7 +1,7 @@
 /** What an agent saw of the store's objects when it last looked for work: sizes, ages and dirt, for whoever watches. */
 import { MIB } from '../../limits/limits.ts';
+import { isCompacted, isFirstGeneration } from '../../record/generation.ts';
 import { deadlineOf } from './deadlines.ts';
-import { isCompacted } from '../common/generation.ts';
 import { type CompactionView, dirtyRatioOf, type ObjectFacts } from './view.ts';
 
 export interface GenerationSurvey {
@@ -47,13 +47,13 @@ export function surveyOf({ now, objects }: CompactionView): Survey {
   let deadlines = 0;
   let deadlineOverdue = 0;
   for (const object of objects) {
-    const { generation, bytes, cleanBytes, committedAt } = object;
-    const survey = (generations[nameOf(generation)] ??= { objects: 0, bytes: 0 });
+    const { merges, bytes, cleanBytes, committedAt } = object;
+    const survey = (generations[isCompacted(object) ? 'compacted' : merges] ??= { objects: 0, bytes: 0 });
     survey.objects += 1;
     survey.bytes += bytes;
     deadBytes += Math.max(0, bytes - cleanBytes);
     supersededBytes += object.supersededBytes;
-    if (generation === 0) mergeLag = Math.max(mergeLag, now - committedAt);
+    if (isFirstGeneration(object)) mergeLag = Math.max(mergeLag, now - committedAt);
     const deadline = deadlineOf(object);
     if (deadline === Infinity) continue;
     deadlines += 1;
@@ -71,10 +71,6 @@ export function surveyOf({ now, objects }: CompactionView): Survey {
     deadlines,
     deadlineOverdue,
   };
-}
-
-function nameOf(generation: number): string {
-  return isCompacted({ generation }) ? 'compacted' : String(generation);
 }
 
 function bounded(

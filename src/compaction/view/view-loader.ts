@@ -6,14 +6,13 @@ import { required } from '../../base/assert.ts';
 import { Slicer } from '../../base/slices.ts';
 import { CHANGED_STREAMS_MAX, type ConfigChanges, watchConfigs } from '../../coordinator/configs.ts';
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
-import { plainGeneration } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
+import { decodeGeneration } from '../../record/generation.ts';
 import { DeadRecords, type FooterReader } from './dead-records.ts';
 import { DeadRuns } from './dead-runs.ts';
 import { orphanedDeadlineOf, rewriteByOf } from './deadlines.ts';
 import { KnownObjects } from './known-objects.ts';
-import { isPacked } from '../common/generation.ts';
 import type { CompactionSettings } from '../common/settings.ts';
 import { SupersededTracking } from './superseded-tracking.ts';
 import { configsOf, type Poll } from './view-poll.ts';
@@ -72,12 +71,14 @@ export class ViewLoader {
       const parts = deadParts.get(key) ?? [];
       const deadBytes = parts.reduce((sum, part) => sum + part.bytes, 0);
       const dead = [deadRuns.get(key), ...parts.map(({ dates }) => dates)].filter((dates) => dates !== undefined);
+      const { merges, keyState, isPacked } = decodeGeneration(object.generation);
       objects.push({
         key,
         bytes,
-        generation: plainGeneration(object.generation),
-        isPacked: isPacked(object),
-        awaitsPacking: hasZstd && !isPacked(object),
+        merges,
+        keyState,
+        isPacked,
+        awaitsPacking: hasZstd && !isPacked,
         committedAt,
         lastTimestamp,
         liveRuns,

@@ -1,13 +1,11 @@
 /** What planners see: plain facts about committed objects, in the order of their commits. */
 import { required } from '../../base/assert.ts';
+import type { Generation } from '../../record/generation.ts';
 import type { StreamParts } from './stream-parts.ts';
 
-export interface ObjectFacts {
+export interface ObjectFacts extends Generation {
   readonly key: string;
   readonly bytes: number;
-  /** Without the flag of a packed object. */
-  readonly generation: number;
-  readonly isPacked: boolean;
   /** It is not packed, and holds a stream with the compression `zstd`. */
   readonly awaitsPacking: boolean;
   readonly committedAt: number;

@@ -1,7 +1,8 @@
 /** Questions about objects and jobs, and the totals of the store. */
 import { atOnce, mapped, type Sliced, visit } from '../../base/slices.ts';
+import { plainGeneration } from '../../record/generation.ts';
 import type { CoordinatorStats, CutRun, FoundRun, KeyClass, ObjectDescription, ObjectFilter } from '../coordinator.ts';
-import { type CutStamp, type JobDescription, plainGeneration, type StreamRange } from '../job.ts';
+import type { CutStamp, JobDescription, StreamRange } from '../job.ts';
 import { parseObjectKey } from '../object-key.ts';
 import { pageOfRows, rowsOfSliced } from '../state/object-rows.ts';
 import type { ObjectRow, StreamRow } from '../state/rows.ts';

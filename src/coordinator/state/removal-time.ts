@@ -4,7 +4,7 @@
  * job, so a job that runs on time leaves its inputs the whole grace.
  */
 import { isEarly } from '../../base/early-time.ts';
-import { COMPACTED_GENERATION, plainGeneration } from '../job.ts';
+import { decodeGeneration, isCompacted, isFirstGeneration } from '../../record/generation.ts';
 import type { StreamRow } from './rows.ts';
 import { RUN } from './run-table.ts';
 import type { State } from './state.ts';
@@ -30,9 +30,11 @@ export function replacementOf(
 ): number {
   if (config.cleanup !== 'compact' || state.runs.get(row, RUN.records) === 0) return Infinity;
   const object = state.object(state.runs.get(row, RUN.objectNumber));
-  const [generation, timestamp] = [plainGeneration(object.generation), state.runs.get(row, RUN.firstTimestamp)];
-  if (generation >= COMPACTED_GENERATION) return Infinity;
-  if (timestamp > object.committedAt) return Math.min(object.committedAt, generation === 0 ? Infinity : oldestCommit);
+  const generation = decodeGeneration(object.generation);
+  if (isCompacted(generation)) return Infinity;
+  const isFlushed = isFirstGeneration(generation);
+  const timestamp = state.runs.get(row, RUN.firstTimestamp);
+  if (timestamp > object.committedAt) return Math.min(object.committedAt, isFlushed ? Infinity : oldestCommit);
   // Without a WAL, the flush is the append, however old the timestamps are. A WAL can hold records for days.
-  return generation === 0 && state.lanes.size === 0 ? object.committedAt : timestamp;
+  return isFlushed && state.lanes.size === 0 ? object.committedAt : timestamp;
 }

@@ -4,11 +4,11 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { Slicer } from '../../base/slices.ts';
-import { isCompacted } from '../../compaction/common/generation.ts';
 import type { FoundRun, OversizedStream } from '../../coordinator/coordinator.ts';
 import { TRIM_ABOVE } from '../../coordinator/oversized.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
+import { decodeGeneration, isCompacted } from '../../record/generation.ts';
 import { BatchMemory } from '../../record/record-index.ts';
 import type { StreamDescription } from '../../record/stream-config.ts';
 import { LiveBytes } from './live-bytes.ts';
@@ -129,7 +129,7 @@ export class CompactedSizeTrims {
   async #count(run: FoundRun, from: number, maxBytes: number, live: LiveBytes): Promise<void> {
     const { coordinator, segments } = this.#source;
     const [object] = await coordinator.listObjects({ after: run.objectKey.slice(0, -1), limit: 1 });
-    const isClean = object?.key === run.objectKey && isCompacted(object);
+    const isClean = object?.key === run.objectKey && isCompacted(decodeGeneration(object.generation));
     for await (const batch of segments.scan(run, from, { reverse: true, memory: new BatchMemory() })) {
       for (let index = batch.length - 1; index >= 0; index -= 1) {
         live.add(batch, index, isClean);

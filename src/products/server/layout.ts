@@ -1,6 +1,6 @@
 /** How the objects of a store lie: what the dashboard shows of generations. */
 import type { Store } from '../../index.ts';
-import { isCompacted } from '../../internal.ts';
+import { decodeGeneration } from '../../internal.ts';
 
 /** Milliseconds for which the look at all objects is good: there may be many, and several pages may be open. */
 const LAYOUT_AGE_MAX = 2_000;
@@ -37,7 +37,8 @@ export class Layout {
   async #look(): Promise<readonly Generation[]> {
     const generations = new Map<number, Generation>();
     for (const { generation, bytes, liveBytes } of await this.#store.objects()) {
-      const empty = { generation, isCompacted: isCompacted({ generation }), objects: 0, bytes: 0, liveBytes: 0 };
+      const isCompacted = decodeGeneration(generation).keyState !== 'uncompacted';
+      const empty = { generation, isCompacted, objects: 0, bytes: 0, liveBytes: 0 };
       const known = generations.getOrInsert(generation, empty);
       known.objects += 1;
       known.bytes += bytes;

@@ -6,11 +6,11 @@ import type {
   ObjectDescription,
   StreamCoordinator,
 } from '../../coordinator/coordinator.ts';
-import { plainGeneration } from '../../coordinator/job.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
 import { invalid, shown } from '../../errors/argument-checks.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
+import { plainGeneration } from '../../record/generation.ts';
 import { OBJECT_STATES } from './object-filter.ts';
 
 /** One object, as the coordinator and the object store know it. */

@@ -10,6 +10,7 @@ import { DeadlineWatch } from '../../../bench/sim/deadlines.ts';
 import type { LayoutRun } from '../../../src/compaction/rewrite/layout.ts';
 import { MIB } from '../../../src/limits/limits.ts';
 import { PART_BYTES_DEFAULT } from '../../../src/backends/s3/options.ts';
+import { decodeGeneration } from '../../../src/record/generation.ts';
 
 /** Requests of a job over so many inputs with runs like these. */
 function readsOf(inputs: number, runs: number, byteLength: number): number {
@@ -34,7 +35,9 @@ function readsOf(inputs: number, runs: number, byteLength: number): number {
       tracking: false,
     })),
   });
-  const layout = { outputs: [{ generation: 1, runs: Array.from({ length: runs }, (_, index) => runAt(index)) }] };
+  const layout = {
+    outputs: [{ generation: decodeGeneration(1), runs: Array.from({ length: runs }, (_, index) => runAt(index)) }],
+  };
   const bytes = 128 + runs * byteLength;
   return rewriteRequests(
     { ...layout, dropped: [], completeTo: 0 },
