@@ -1,7 +1,7 @@
 /** The planners' view of a state in memory: as production loads it, without a round trip for each object. */
 import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
 import type { CompactionView, ObjectFacts } from '../../src/compaction/view/view.ts';
-import { runFacts } from '../../src/compaction/view/view-loader.ts';
+import { RunSums } from '../../src/compaction/view/run-facts.ts';
 import { runsOfObject } from '../../src/coordinator/queries/object-queries.ts';
 import type { ObjectRow } from '../../src/coordinator/state/rows.ts';
 import { keyOf, type State } from '../../src/coordinator/state/state.ts';
@@ -36,7 +36,8 @@ export class FleetView {
       if (before.leased === leased && before.rewriteBy === rewriteBy) return before;
       return { ...before, leased, rewriteBy };
     }
-    const facts = runFacts(runsOfObject(this.#state, object), this.#configs, this.#settings.expiryBucket);
+    const runs = runsOfObject(this.#state, object);
+    const facts = new RunSums().add(runs, this.#configs, this.#settings.expiryBucket, 0).facts();
     const key = keyOf(object);
     const supersededBytes = 0;
     return {

@@ -6,7 +6,7 @@ import { assert, required } from '../../src/base/assert.ts';
 import { SeededRandom } from '../../src/base/random.ts';
 import { atOnce } from '../../src/base/slices.ts';
 import { JOB_LIMITS } from '../../src/compaction/common/job-limits.ts';
-import { layOut } from '../../src/compaction/job/layout-planner.ts';
+import { planLayout } from '../../src/compaction/job/layout-planner.ts';
 import { findJobs } from '../../src/compaction/plan/plan.ts';
 import { CLEANER_INTERVAL, graceOf } from '../../src/compaction/view/grace.ts';
 import type { CompactionSettings } from '../../src/compaction/common/settings.ts';
@@ -193,7 +193,7 @@ export class Fleet {
   }
 
   #rewrite(job: Job, reason: string): Work {
-    const layout = layOut(job, new Map(), this.#options.settings);
+    const layout = atOnce(planLayout(job, new Map(), this.#options.settings, 0, new Map()));
     const keys = layout.outputs.length === 0 ? [] : this.#reserve(layout.outputs.length);
     const outputs = modelOutputs(job, layout, keys, (streamId) => this.#streams[streamId - 1]!.keys);
     const { reads, readBytes, writers } = rewriteRequests(layout, job.inputs, this.#options.settings.jobBytes);

@@ -9,6 +9,7 @@ import type { CompactionView } from './view/view.ts';
 
 /** Clocks that differ by less cost only that much of a delay. */
 const LEAD_MAX = 3_600_000;
+const PART_WORK = 0.5;
 
 /** By stream id, how far its latest timestamp is ahead. */
 type Leads = Map<number, number>;
@@ -51,7 +52,7 @@ export class HoldUps {
         const { streamId, times } = keyedParts.at(index);
         const lead = times?.minLag === undefined ? 0 : times.allRipeAt - times.minLag - now;
         if (lead > LEAD_MAX) leads.set(streamId, lead);
-        yield 0.5;
+        yield PART_WORK;
       }
       this.#known.set(keyedParts, leads);
       for (const [streamId, lead] of leads) all.set(streamId, lead);

@@ -52,13 +52,16 @@ export async function moveInline(coordinator: ObjectCoordinator, request: MoveRe
 function groupsOf(entries: readonly InlineEntry[], takesRest: boolean): string[][] {
   const groups: string[][] = [];
   let keys: string[] = [];
-  let [runs, bytes] = [0, 0];
+  let runs = 0;
+  let bytes = 0;
   for (const entry of entries) {
     runs += entry.liveRuns;
     bytes += entry.bytes;
     if (!fillsMerge({ objects: keys.push(entry.key), runs, bytes })) continue;
     groups.push(keys);
-    [keys, runs, bytes] = [[], 0, 0];
+    keys = [];
+    runs = 0;
+    bytes = 0;
   }
   return takesRest && keys.length > 0 ? [...groups, keys] : groups;
 }

@@ -18,6 +18,8 @@ export interface Reclaiming {
   readonly streamId: number | undefined;
 }
 
+const INPUT_WORK = 4;
+
 type Choice = Readonly<{ plan: JobPlan; name: string; bytes: number }>;
 
 export class Reclaimer {
@@ -59,7 +61,7 @@ export class Reclaimer {
     const current = new Map<string, number>();
     for (const planner of compactsKeys ? [planFreeingRewrites, planFreeingKeys] : [planFreeingRewrites]) {
       for (const plan of await inSlices(planner(request, room.jobBytes()), slicer)) {
-        await slicer.spend(4 * plan.inputKeys.length);
+        await slicer.spend(INPUT_WORK * plan.inputKeys.length);
         if (signal.aborted) return undefined;
         const inputs = plan.inputKeys.flatMap((key) => objects.get(key) ?? []);
         const name = nameOf(plan, inputs);

@@ -19,6 +19,8 @@ import { DATE_MARKER_PREFIX, isDateMarker } from '../../record/tracking-eviction
 export const FUTURE_MAX: number = 24 * 3_600_000;
 /** Into how many periods `maxAge` is divided, each with one marker at most. A deletion deadline asks for more. */
 const PERIODS = { least: 32, most: 1024 };
+const RUN_WORK = 0.05;
+const STREAM_WORK = 0.25;
 
 export interface DateMarker {
   readonly time: number;
@@ -39,14 +41,13 @@ export interface UndatedRuns {
 export function* undatedRunsOf({ inputs, streams }: Job, now: number): Sliced<UndatedRuns[]> {
   const byStream = new Map<number, FoundRun[]>();
   for (const { runs } of inputs) {
-    yield* visit(runs, 0.05, (run) => {
+    yield* visit(runs, RUN_WORK, (run) => {
       if (run.records === 0 || (run.lastTimestamp <= now + FUTURE_MAX && !isEarly(run.firstTimestamp, now))) return;
-      if (!byStream.has(run.streamId)) byStream.set(run.streamId, []);
-      byStream.get(run.streamId)?.push(run);
+      byStream.getOrInsert(run.streamId, []).push(run);
     });
   }
   const found: UndatedRuns[] = [];
-  yield* visit(byStream.size > 0 ? streams : [], 0.25, ({ stream: { streamId, config } }) => {
+  yield* visit(byStream.size > 0 ? streams : [], STREAM_WORK, ({ stream: { streamId, config } }) => {
     const runs = byStream.get(streamId);
     if (runs !== undefined && config.retention.maxAge !== undefined) found.push({ config, runs });
   });

@@ -61,6 +61,9 @@ export interface JobReport {
 /** Attempts of a commit whose answer was lost. */
 const COMMIT_ATTEMPTS = 8;
 const COMMIT_PAUSE = 200;
+/** The work of saving one stream's date markers, and of one call to the coordinator, apart from their runs. */
+const SAVE_WORK = 40;
+const CALL_WORK = 8;
 
 export async function runPlan(plan: JobPlan, environment: JobEnvironment): Promise<JobReport | undefined> {
   const { coordinator, worker, settings } = environment;
@@ -152,7 +155,7 @@ class JobRun {
     await sideBySide(await inSlices(undatedRunsOf(this.#job, now), this.#slicer), async (undated) => {
       if (signal.aborted) throw new MillraceError('ERR_MILLRACE_ABORTED', 'the job was cancelled');
       await markers.save(undated, now);
-      await this.#slicer.spend(40 + undated.runs.length);
+      await this.#slicer.spend(SAVE_WORK + undated.runs.length);
     });
   }
 
@@ -198,7 +201,7 @@ class JobRun {
         streamId,
         runs.filter(({ objectKey }, index) => index === 0 || inputKeys.has(objectKey)),
       );
-      await this.#slicer.spend(8 + runs.length);
+      await this.#slicer.spend(CALL_WORK + runs.length);
     }
     return needed;
   }

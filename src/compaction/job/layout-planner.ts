@@ -1,6 +1,6 @@
 /** Decides where everything of a leased job goes, before a byte is read. Pure. */
 import { required } from '../../base/assert.ts';
-import { atOnce, type Sliced } from '../../base/slices.ts';
+import type { Sliced } from '../../base/slices.ts';
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
 import type { Job, JobStream } from '../../coordinator/job.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
@@ -84,11 +84,6 @@ export function* planLayout(
   const completeTo = streams[0]?.parents.findLast(({ keys }) => keys === 'complete')?.run.endOffset ?? 0;
   const heldFrom = streams[0]?.parents.find(({ period }) => period !== undefined)?.run.firstOffset;
   return { outputs, dropped, completeTo, heldFrom };
-}
-
-/** As `planLayout`, in one piece. */
-export function layOut(job: Job, needed: NeededRuns, settings: LayoutSettings, now = 0): Layout {
-  return atOnce(planLayout(job, needed, settings, now, new Map()));
 }
 
 function* parentsByStream(

@@ -7,6 +7,7 @@ import { alignUp, PAGE_BYTES } from '../../base/bytes.ts';
 import { PageArena } from '../../base/page-arena.ts';
 import { isInPages } from '../../base/page-memory.ts';
 import { releaseMemory } from '../../base/release-memory.ts';
+import { partition } from '../../segment/footer.ts';
 import type { SegmentSource } from '../../segment/source.ts';
 import type { ByteRange, InputPlan, WindowsPlan } from './input-windows.ts';
 
@@ -166,13 +167,7 @@ export class InputSource implements SegmentSource {
 
   #indexOf(position: number, length: number): number {
     const { windows } = this.#options.plan;
-    let low = 0;
-    let high = windows.length;
-    while (high - low > 1) {
-      const middle = (low + high) >>> 1;
-      if ((windows[middle] as ByteRange).position <= position) low = middle;
-      else high = middle;
-    }
+    const low = partition(0, windows.length, (index) => (windows[index] as ByteRange).position <= position) - 1;
     const found = windows[low];
     assert(
       found !== undefined && position >= found.position && position + length <= found.position + found.length,

@@ -45,9 +45,7 @@ export function liveRanges({ outputs }: LayoutOutputs): Map<string, ByteRange[]>
   for (const { runs } of outputs) {
     for (const { parents } of runs) {
       for (const { objectKey, byteOffset: position, byteLength: length } of parents) {
-        const ranges = live.get(objectKey);
-        if (ranges === undefined) live.set(objectKey, [{ position, length }]);
-        else ranges.push({ position, length });
+        live.getOrInsert(objectKey, []).push({ position, length });
       }
     }
   }

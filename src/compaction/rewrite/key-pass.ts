@@ -3,6 +3,7 @@ import { viewOf } from '../../base/bytes.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { walkRecords } from '../../record/record-walk.ts';
+import type { Mutable } from '../../record/run-columns.ts';
 import { tombstoneDateOf } from '../../record/tombstone-date.ts';
 import { CHUNK_TYPE } from '../../segment/chunk-format.ts';
 import { chunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
@@ -23,8 +24,6 @@ interface VisibleParent {
   /** The commit time of its object if that keeps tombstones, or else `Infinity`. */
   readonly compactedAt: number;
 }
-
-type MutableRecord = { -readonly [Field in keyof KeyedRecord]: KeyedRecord[Field] };
 
 /** With the ordinal of the first record in its chunk, and its own offset. */
 type Visit = (record: KeyedRecord, chunkOrdinal: number, offset: number) => void;
@@ -64,7 +63,8 @@ export async function selectStream(
   const withTombstones = new Set<LayoutRun>();
   const datedChunks = new Map<number, number>();
   let walked: VisibleParent;
-  let [walkedChunk, walkedOffset] = [0, 0];
+  let walkedChunk = 0;
+  let walkedOffset = 0;
   let lastExpired: number | undefined;
   const pass = async (visit: (record: KeyedRecord) => void): Promise<void> => {
     const inChunk: Visit = (record, chunkOrdinal, offset) => {
@@ -111,7 +111,7 @@ function walkChunk(
 ): void {
   const view = viewOf(body);
   const corrupt = corruptIn(chunk);
-  const keyed: MutableRecord = { ordinal: 0, key: body, isTombstone: false, timestamp: 0, compactedAt };
+  const keyed: Mutable<KeyedRecord> = { ordinal: 0, key: body, isTombstone: false, timestamp: 0, compactedAt };
   for (const { header, at, ordinal } of framesOf(chunk, view, firstOrdinal)) {
     if (header.kind !== FRAME_KIND.records) continue;
     const first = header.firstOffset + chunk.header.frameBase;

@@ -108,7 +108,8 @@ export class PageRewriter {
   #addGaps(): void {
     const entries = this.#entries;
     const end = this.#position;
-    const [from, to] = [this.#lost?.from ?? end, this.#lost?.to ?? end];
+    const from = this.#lost?.from ?? end;
+    const to = this.#lost?.to ?? end;
     entries.add(QUIET_GAP, 0, from - this.#deadFrom, 0);
     // Positions that no page covers count as lost.
     if (entries.length > 0) entries.add(GAP, 0, to - from, 0);
@@ -118,7 +119,9 @@ export class PageRewriter {
   }
 
   async #write(): Promise<number> {
-    const [entries, chunker, memory] = [this.#entries, this.#chunker, this.#memory];
+    const entries = this.#entries;
+    const chunker = this.#chunker;
+    const memory = this.#memory;
     let nextOffset = this.#deadFrom - positionsIn({ entries, from: 0, to: entries.length });
     let chunks = 0;
     for (let from = 0; from < entries.length; from += PAGE_ENTRIES_MAX) {

@@ -18,14 +18,11 @@ import { segmentCorrupt } from '../../segment/errors.ts';
 import type { FrameChunker } from '../../segment/frame-chunker.ts';
 import type { SegmentWriter } from '../../segment/writer.ts';
 import { type DeadEntries, PageRewriter } from './page-rewriter.ts';
-import type { KeptRecords } from './kept-records.ts';
+import type { KeptRecords } from './key-selection.ts';
 import type { LayoutParent, LayoutRun } from './layout.ts';
 import type { ParentReader } from './parent-reader.ts';
 import type { RewriteCounters, RewriteJob } from './rewrite-job.ts';
 import { runName } from '../common/tracking-runs.ts';
-
-/** A frame at a time is added; chunks of one record may be larger than the memory for bodies. */
-const BODY_BYTES = CHUNK_RAW_BYTES_TARGET;
 
 /** An output that is being written. */
 export interface OpenOutput {
@@ -73,7 +70,8 @@ export class RunRewriter {
   readonly #deadEntries: DeadEntries | undefined;
   readonly #packedKeys: ReadonlySet<string> | undefined;
   readonly #filter: FrameFilter = new FrameFilter();
-  readonly #body: Uint8Array = new Uint8Array(BODY_BYTES);
+  /** Chunks are decompressed into this buffer, except for larger ones, which get memory of their own. */
+  readonly #body: Uint8Array = new Uint8Array(CHUNK_RAW_BYTES_TARGET);
 
   constructor(reader: ParentReader, counters: RewriteCounters, job: Pick<RewriteJob, 'deadEntries' | 'packedKeys'>) {
     this.#reader = reader;

@@ -39,14 +39,15 @@ export class DeadRecords {
   /** By object key. */
   async load(poll: Poll): Promise<Map<string, DeadPart[]>> {
     const { coordinator, changed, slicer } = poll;
-    const [blocks, parts] = [new Map<number, Known>(), new Map<string, DeadPart[]>()];
+    const blocks = new Map<number, Known>();
+    const parts = new Map<string, DeadPart[]>();
     for (const block of await coordinator.cutStamps()) {
       let known = this.#known.get(block.from);
       const isReconfigured = changed === 'all' || [...changed.keys()].some((id) => id >= block.from && id < block.to);
       if (known?.stamp === undefined || known.stamp !== block.stamp || isReconfigured)
         known = await readBlock(poll, block, known);
       blocks.set(block.from, known);
-      for (const [key, part] of known.parts) addTo(parts, key, part);
+      for (const [key, part] of known.parts) parts.getOrInsert(key, []).push(part);
       await slicer.spend(known.parts.size + (changed === 'all' ? 0 : changed.size / 16));
     }
     this.#known = blocks;
@@ -58,8 +59,7 @@ async function readBlock(poll: Poll, { from, to, stamp }: CutStamp, before: Know
   const runs = await poll.coordinator.cutRuns({ from, to });
   const streamIds = runs.map(({ streamId }) => streamId);
   const configs = poll.shortestDeadline === Infinity ? undefined : (poll.known ?? (await configsOf(poll, streamIds)));
-  const byObject = new Map<string, CutRun[]>();
-  for (const run of runs) addTo(byObject, run.objectKey, run);
+  const byObject = Map.groupBy(runs, ({ objectKey }) => objectKey);
   await poll.slicer.spend(RUN_WORK * runs.length);
   const known: Known = { stamp, parts: new Map() };
   await sideBySide([...byObject], async ([key, cut]) => {
@@ -90,12 +90,6 @@ function estimateOf(run: CutRun, estimates: NumberRows | undefined): number | un
   const row = estimates?.find(COLUMN.byteOffset, run.byteOffset);
   if (row === undefined || estimates?.get(row, COLUMN.logStart) !== run.logStart) return undefined;
   return estimates.get(row, COLUMN.endOffset) === run.endOffset ? estimates.get(row, COLUMN.bytes) : undefined;
-}
-
-function addTo<T>(lists: Map<string, T[]>, key: string, item: T): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [item]);
-  else list.push(item);
 }
 
 /** Exact for whole chunks, and by the share of offsets within one. Without a footer, the run counts as one chunk. */

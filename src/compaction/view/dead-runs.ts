@@ -36,7 +36,8 @@ export class DeadRuns {
     const objects = [...poll.objects.values()].filter((object) => mayBeDue(object) || shortestDeadline < Infinity);
     const outdated = objects.filter((object) => this.#isOutdated(object));
     await this.#read(poll, outdated.sort((left, right) => suspicionOf(right) - suspicionOf(left)).slice(0, footersMax));
-    const [kept, dates] = [new Map<string, Known>(), new Map<string, DeadDates>()];
+    const kept = new Map<string, Known>();
+    const dates = new Map<string, DeadDates>();
     for (const { key, liveRuns } of objects) {
       const known = this.#known.get(key);
       if (known === undefined) continue;

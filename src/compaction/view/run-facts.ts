@@ -88,15 +88,6 @@ export class RunSums {
   }
 }
 
-export function runFacts(
-  runs: readonly FoundRun[],
-  configs: ConfigLookup,
-  expiryBucket: number,
-  committedAt = 0,
-): RunFacts {
-  return new RunSums().add(runs, configs, expiryBucket, committedAt).facts();
-}
-
 /**
  * The facts of an object that can be told without its runs: all streams are alike, and its size leaves no room for a
  * dead page even if every run has only one chunk. That holds for objects of very many small streams.

@@ -41,7 +41,8 @@ export class SupersededTracking {
   ): Promise<Map<string, number>> {
     const tracked = new Map<string, Tracked>();
     for (const object of objects) {
-      const [before, now] = [this.#tracked.get(object.key), required(facts.get(object.key), 'every object has facts')];
+      const before = this.#tracked.get(object.key);
+      const now = required(facts.get(object.key), 'every object has facts');
       const isCurrent = before?.facts === now && (!exact || before.liveTrackingBytes === object.liveTrackingBytes);
       tracked.set(object.key, isCurrent ? before : await readTracked(poll, object, now));
     }
@@ -67,7 +68,8 @@ export class SupersededTracking {
   async #checkStreams(poll: Poll, object: Tracked, streamIds: Uint32Array): Promise<void> {
     const { runs } = object;
     if (object.neededBytes === 0) return;
-    const [first, last] = [runs.get(0, COLUMN.streamId), runs.get(runs.length - 1, COLUMN.streamId)];
+    const first = runs.get(0, COLUMN.streamId);
+    const last = runs.get(runs.length - 1, COLUMN.streamId);
     const from = partition(0, streamIds.length, (index) => (streamIds[index] as number) < first);
     await poll.slicer.spend(1);
     for (const streamId of streamIds.subarray(from)) {

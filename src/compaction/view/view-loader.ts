@@ -19,8 +19,6 @@ import { configsOf, type Poll } from './view-poll.ts';
 import { cleanBytesOf } from '../common/sizes.ts';
 import type { CompactionView, ObjectFacts } from './view.ts';
 
-export { runFacts } from './run-facts.ts';
-
 /** Footers that one background poll reads to date dead runs. */
 const FOOTERS_MAX = 256;
 const OBJECT_WORK = 4;
