@@ -1,14 +1,14 @@
-/** Tells whether appends are so fast that packing them would take the CPU time that they need. */
+/** Tells whether appends are so fast that packing would take CPU time that they need. */
 import { availableParallelism } from 'node:os';
 import type { Clock } from '../base/clock.ts';
 import { MIB } from '../limits/limits.ts';
 import type { RunSummary } from '../record/run.ts';
 
-/** For each core but one. Packing so many takes about an eighth of a core. */
+/** The load is high above this rate for each core but one. Packing at this rate takes about an eighth of a core. */
 const CORE_BYTES_PER_SECOND: number = 8 * MIB;
-/** What a record counts beside its user bytes: tiny ones take CPU time too. */
+/** Each record counts as this many bytes more than its size, because tiny records take CPU time too. */
 const RECORD_BYTES = 32;
-/** Older flushes count ever less: by a factor of e in so many seconds. */
+/** The rate is a moving average, in which the weight of a flush falls by a factor of e in this many seconds. */
 const MEMORY_SECONDS = 5;
 
 export class AppendLoad {

@@ -30,13 +30,13 @@ export interface CompactSummary {
   readBytes: number;
   /** Bytes written. */
   writtenBytes: number;
-  /** User records that are in no output: trimmed ones, and those that a later one of their key replaces. */
+  /** User records that are in no output, because they were trimmed or a later record of their key replaces them. */
   recordsDropped: number;
   /** Why objects that were due for deletion are still there; absent if none are. They are tried again later. */
   deletionError?: MillraceError;
 }
 
-/** Returns the id of the stream that the request names. */
+/** Validates the request, and returns the id of the stream that it names, if any. */
 export async function checkRequest(
   coordinator: StreamCoordinator,
   request: CompactRequest,
@@ -63,7 +63,7 @@ export function newSummary(): CompactSummary {
 }
 
 export function addRound(summary: CompactSummary, { reports }: Pick<Round, 'reports'>): void {
-  // Several steps read the same object.
+  // Several steps can read the same object, which counts only once.
   summary.inputs += new Set(reports.flatMap(({ plan }) => plan.inputKeys)).size;
   for (const { outputs, result } of reports) {
     summary.jobs += 1;

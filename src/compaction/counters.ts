@@ -9,14 +9,14 @@ export interface CompactionCounters extends JobCounters, TaskStats {}
 export interface JobCounters {
   /** Jobs committed, by kind. */
   readonly jobs: Record<JobKind, number>;
-  /** Objects that jobs took, and objects that they made of them. */
+  /** The numbers of objects that jobs have read, and of objects that they have written. */
   inputs: number;
   outputs: number;
   readBytes: number;
   writtenBytes: number;
-  /** Records left out: superseded, below the log start or truncated. */
+  /** Records that jobs have left out, because they were replaced by key, trimmed or truncated. */
   recordsDropped: number;
-  /** Chunks passed on as they were, and chunks written anew. */
+  /** The numbers of chunks that were copied unchanged, and of chunks that were newly built. */
   chunksPassed: number;
   chunksWritten: number;
   /** Jobs under way. */
@@ -24,9 +24,9 @@ export interface JobCounters {
   /** Attempts that lost their lease, and attempts whose commit was refused. */
   leasesLost: number;
   conflicts: number;
-  /** Nothing is started in the background: in this process, or in all as last heard of. */
+  /** Whether background jobs are paused, either in this process or, when it last checked, in the whole store. */
   paused: boolean;
-  /** What the last look for work found; `undefined` before the first. */
+  /** Statistics of the store's objects in the latest round; `undefined` before the first. */
   survey: Survey | undefined;
 }
 

@@ -1,4 +1,7 @@
-/** Warns of timestamps in the future, in front of which `keyCompaction.minLag` ends key compaction. */
+/**
+ * Warns of a keyed stream that has a record with a timestamp in the future. Under `keyCompaction.minLag`, key
+ * compaction stops before that record, so the record holds up all later ones.
+ */
 import { inSlices, type Sliced } from '../base/slices.ts';
 import type { StreamCoordinator } from '../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../coordinator/select-streams.ts';
@@ -7,16 +10,19 @@ import { isCompacted } from '../record/generation.ts';
 import type { StreamParts } from './view/stream-parts.ts';
 import type { CompactionView } from './view/view.ts';
 
-/** Clocks that differ by less cost only that much of a delay. */
+/** A timestamp that is less far ahead causes no warning, because it delays key compaction by only that much. */
 const LEAD_MAX = 3_600_000;
 const PART_WORK = 0.5;
 
-/** By stream id, how far its latest timestamp is ahead. */
+/** By stream id, how far the stream's latest timestamp lies in the future. */
 type Leads = Map<number, number>;
 
 export class HoldUps {
   readonly #coordinator: StreamCoordinator;
-  /** By the parts of an object, which the view keeps until they change: each is searched once. */
+  /**
+   * The result for each object, so that it is searched only once. The key is the object's parts, because the view keeps
+   * the same instance until they change.
+   */
   readonly #known = new WeakMap<StreamParts, Leads>();
   #warned = new Set<number>();
 
@@ -24,7 +30,7 @@ export class HoldUps {
     this.#coordinator = coordinator;
   }
 
-  /** Warns once for each stream, for as long as it is held up. */
+  /** Warns once about each stream that is held up. It warns again only if the stream was not held up in between. */
   async look(view: CompactionView): Promise<void> {
     const leads = await inSlices(this.#find(view));
     const added = [...leads.keys()].filter((streamId) => !this.#warned.has(streamId));

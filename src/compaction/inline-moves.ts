@@ -1,6 +1,7 @@
 /**
- * Merges inline objects into the object store. They come by the thousand and stay for seconds, so no planner takes
- * them: they go in the order of their commits, and their outputs are planned like flushed objects.
+ * Merges inline objects into objects in the object store. There are thousands of them, and each stays for only seconds,
+ * so they bypass the planners and are merged in the order of their commits. Planners treat the outputs like flushed
+ * objects.
  */
 import type { InlineEntry, ObjectCoordinator } from '../coordinator/coordinator.ts';
 import type { InlineTotals } from '../coordinator/inline-objects.ts';
@@ -11,11 +12,14 @@ import type { JobReport } from './job/job-run.ts';
 import { culpritOf } from './job/resting-inputs.ts';
 import { codedError, type Round } from './job/round.ts';
 
-/** A merge takes no more once it has one of these. Its commit holds up trims of its streams, so it is small. */
+/**
+ * A merge takes no more inputs once it reaches one of these totals. They are small, because trims of the merge's
+ * streams must wait for its commit.
+ */
 const ENOUGH: InlineTotals = { objects: 256, runs: 4096, bytes: 4 * MIB };
 
 interface MoveRequest {
-  /** Also what does not fill a merge. */
+  /** Whether to also move the last objects, which are too few for a full merge. */
   readonly takesRest: boolean;
   readonly skips: (key: string) => boolean;
   readonly isOver: () => boolean;
@@ -26,7 +30,7 @@ export function fillsMerge({ objects, runs, bytes }: InlineTotals): boolean {
   return objects >= ENOUGH.objects || runs >= ENOUGH.runs || bytes >= ENOUGH.bytes;
 }
 
-/** Moves what is there now. */
+/** Moves the inline objects that exist now, and none that are committed meanwhile. */
 export async function moveInline(coordinator: ObjectCoordinator, request: MoveRequest): Promise<Round> {
   const { takesRest, skips, isOver, run } = request;
   const entries = isOver() ? [] : (await coordinator.listInline()).filter(({ key }) => !skips(key));
@@ -41,7 +45,7 @@ export async function moveInline(coordinator: ObjectCoordinator, request: MoveRe
     } catch (error) {
       errors.push(codedError(error));
       const others = inputKeys.filter((key) => key !== culpritOf(error));
-      // A failure that is no input's would fail all further merges too.
+      // If the error names none of the inputs, its cause would make all further merges fail too.
       if (others.length === inputKeys.length) break;
       if (others.length > 0) groups.push(others);
     }

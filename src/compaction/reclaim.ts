@@ -1,6 +1,8 @@
 /**
- * Frees space on a full disk. Each job is measured first: one that ran out of room between two steps would keep the
- * reserve and free nothing, and nobody can tell what key compaction leaves without reading the keys.
+ * Frees space on a full disk. A job there borrows its space from the *reserve*, a file that the store keeps for this
+ * purpose. Each job is first measured by a run that writes nothing, because a job that ran out of space between two
+ * steps would use up the reserve and free nothing. An estimate is not enough: what key compaction leaves is known only
+ * after the keys have been read.
  */
 import { inSlices, Slicer } from '../base/slices.ts';
 import type { JobPlan } from '../coordinator/job.ts';
@@ -24,14 +26,20 @@ type Choice = Readonly<{ plan: JobPlan; name: string; bytes: number }>;
 
 export class Reclaimer {
   readonly #driver: Driver;
-  /** Bytes by job, so that a disk which stays full is not read again and again. */
+  /**
+   * The bytes that each measured job would write, by `nameOf`. While the disk stays full, this saves reading the same
+   * inputs again and again.
+   */
   #measured = new Map<string, number>();
 
   constructor(driver: Driver) {
     this.#driver = driver;
   }
 
-  /** Runs the first job that fits and frees more than it writes. If its loan is refused, a smaller one may get it. */
+  /**
+   * Runs the first job that fits and frees more than it writes. If the space for that job cannot be borrowed, it tries
+   * again with smaller jobs.
+   */
   async once(reclaiming: Reclaiming, refusedBytes: number = Infinity): Promise<Round> {
     const { room, signal, streamId } = reclaiming;
     let job: Choice | undefined;
@@ -78,7 +86,7 @@ export class Reclaimer {
   }
 }
 
-/** Changes when records of the inputs die. */
+/** Names a job. The name changes when records of its inputs die, so that the job is then measured again. */
 function nameOf({ kind }: JobPlan, inputs: readonly ObjectFacts[]): string {
   return [kind, ...inputs.map(({ key, cleanBytes, keyedParts }) => `${key} ${cleanBytes} ${keyedParts.length}`)].join();
 }

@@ -1,6 +1,10 @@
 /**
- * Watches for flushes that add runs faster than merges remove them. Beyond the store's bound it starts a round early.
- * Beyond twice the bound a flush may wait until merges have removed as many runs as it brings.
+ * Watches for flushes that add runs faster than merges remove them. When the store has more runs than its bound, a
+ * round starts early. Beyond twice the bound, a flush waits until merges have removed as many runs as were flushed
+ * since the last check, but at most for `maxFlushDelay`.
+ *
+ * That option is 0 by default, because waiting can fill the queue of appends, and so turn slow merges into failed
+ * appends.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { warn } from '../errors/warnings.ts';
@@ -13,14 +17,14 @@ export interface BacklogParts {
   readonly limits: JobLimits;
   readonly settings: Pick<CompactionSettings, 'maxFlushDelay'>;
   readonly sleep: Sleep;
-  /** Starts a round now. Returns whether flushes may wait for it. */
+  /** Starts a round now, and returns whether flushes may wait for it. */
   readonly wake: () => boolean;
   readonly failed: (error: unknown) => void;
 }
 
 export class RunBacklog {
   readonly #parts: BacklogParts;
-  /** Runs flushed since the store's runs were last counted. */
+  /** The number of runs that were flushed since the store's runs were last counted. */
   #added = 0;
   #hasWarned = false;
   #waiting: { owed: number; readonly end: AbortController } | undefined;
@@ -29,7 +33,10 @@ export class RunBacklog {
     this.#parts = parts;
   }
 
-  /** Before a flush of so many runs is committed. Returns what to wait for, which never rejects. */
+  /**
+   * A flush calls this with its number of runs before it commits. If it gets a promise, it must wait for it. The
+   * promise never rejects.
+   */
   admit(runs: number): Promise<void> | undefined {
     const added = this.#added + runs;
     this.#added = added < this.#parts.limits.stepRuns ? added : 0;
@@ -37,7 +44,10 @@ export class RunBacklog {
     return this.#parts.settings.maxFlushDelay > 0 ? checked : undefined;
   }
 
-  /** A step has removed so many runs. `Infinity` says that no more will follow for now. */
+  /**
+   * Notes that a step has removed this many runs. `Infinity` releases the waiting flush, because no more steps follow
+   * for now.
+   */
   removed(runs: number): void {
     if (this.#waiting === undefined) return;
     this.#waiting.owed -= runs;

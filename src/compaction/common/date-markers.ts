@@ -1,10 +1,11 @@
 /**
- * Keeps the age of records whose timestamps are early or lie in the future, and so tell nothing.
+ * Keeps track of the age of records whose timestamps do not tell it, because they lie in the future or are *early*,
+ * which means before 1973. Retention by `maxAge` needs that age.
  *
- * The commit time of a segment proves how long its records have been stored, but a rewrite renews it. So a job first
- * saves it in a **date marker** among the coordinator's consumer offsets, which says that the stream's records up to
- * that offset were stored by the time in its reference. It shares the prefix of eviction markers, which listings of
- * consumers leave out.
+ * The commit time of a segment proves how long its records have been stored, but a rewrite gives them a new commit
+ * time. So a job first saves the old one in a *date marker*, which says that the stream's records up to an offset were
+ * stored by a certain time. The coordinator stores a marker like a consumer's offset, with the time in the consumer's
+ * name. That name has a reserved prefix, so listings of consumers leave it out.
  */
 import type { Clock } from '../../base/clock.ts';
 import { type Sliced, visit } from '../../base/slices.ts';
@@ -15,16 +16,19 @@ import type { StreamConfig, StreamDescription } from '../../record/stream-config
 import { isEarly } from '../../base/early-time.ts';
 import { DATE_MARKER_PREFIX, isDateMarker } from '../../record/tracking-eviction.ts';
 
-/** A time further ahead than this tells nothing about age. */
+/** A timestamp that is further in the future than this tells nothing about a record's age. */
 export const FUTURE_MAX: number = 24 * 3_600_000;
-/** Into how many periods `maxAge` is divided, each with one marker at most. A deletion deadline asks for more. */
+/**
+ * `maxAge` is divided into periods, and a stream keeps at most one marker for each. There are `least` periods, or up to
+ * `most` if a short deletion deadline needs more exact ages.
+ */
 const PERIODS = { least: 32, most: 1024 };
 const RUN_WORK = 0.05;
 const STREAM_WORK = 0.25;
 
 export interface DateMarker {
   readonly time: number;
-  /** A truncation gives the offsets to other records. */
+  /** The marker holds only in this epoch of the stream, because other records reuse the offsets after a truncation. */
   readonly epoch: number;
   readonly offset: number;
 }
@@ -37,7 +41,7 @@ export interface UndatedRuns {
   readonly runs: FoundRun[];
 }
 
-/** Of the streams with `retention.maxAge`. */
+/** Finds the job's runs with early or future timestamps, in the streams that have `retention.maxAge`. */
 export function* undatedRunsOf({ inputs, streams }: Job, now: number): Sliced<UndatedRuns[]> {
   const byStream = new Map<number, FoundRun[]>();
   for (const { runs } of inputs) {
@@ -54,7 +58,10 @@ export function* undatedRunsOf({ inputs, streams }: Job, now: number): Sliced<Un
   return found;
 }
 
-/** The last marker of each period, and of all that are past `maxAge`. Leaving one out only makes records younger. */
+/**
+ * Keeps only the last marker of each period, and the last of all markers that are older than `maxAge`. Dropping a
+ * marker is safe, because records then only seem younger than they are.
+ */
 function thinOut(markers: readonly DateMarker[], config: StreamConfig, now: number): DateMarker[] {
   const { maxAge = Infinity } = config.retention;
   const { deletionDeadline = Infinity } = config;
@@ -69,7 +76,7 @@ function thinOut(markers: readonly DateMarker[], config: StreamConfig, now: numb
   return [...byPeriod.values()];
 }
 
-/** The offset below which the records were certainly stored before `time`. */
+/** Returns the offset below which the records were certainly stored before `time`. */
 export function storedEnd(markers: readonly DateMarker[], epoch: number, time: number): number {
   return Math.max(
     0,
@@ -77,7 +84,9 @@ export function storedEnd(markers: readonly DateMarker[], epoch: number, time: n
   );
 }
 
-/** For one job, or one look at a stream. */
+/**
+ * Reads and writes date markers. It caches commit times, so an instance serves only one job or one check of a stream.
+ */
 export class DateMarkers {
   readonly #coordinator: Coordinator;
   readonly #commits = new Map<string, Promise<number>>();
@@ -86,7 +95,7 @@ export class DateMarkers {
     this.#coordinator = coordinator;
   }
 
-  /** `Infinity` for a segment that was replaced meanwhile. */
+  /** Returns the commit time of an object, or `Infinity` if the object has been replaced meanwhile. */
   committedAt(objectKey: string): Promise<number> {
     const time =
       this.#commits.get(objectKey) ??
@@ -106,7 +115,10 @@ export class DateMarkers {
     });
   }
 
-  /** A refusal, as on a full disk or for a deleted stream, must not stop the job: the records then age from its end. */
+  /**
+   * Saves markers for the runs. If the coordinator refuses them, as on a full disk or for a deleted stream, the job
+   * goes on, and the records' age then counts from the job's commit.
+   */
   async save(undated: UndatedRuns, now: number): Promise<void> {
     await this.#save(undated, now).catch((error: unknown) => {
       if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_UNAVAILABLE') throw error;
@@ -118,7 +130,7 @@ export class DateMarkers {
     const last = runs.reduce((latest, run) => (run.endOffset > latest.endOffset ? run : latest));
     const { streamId } = last;
     const { epoch, runs: current } = await this.#coordinator.findRuns(streamId, last.endOffset - 1, ONE_RUN);
-    // Truncated since the lease began: the offsets may be those of newer records.
+    // The stream was truncated after the job leased the run, so these offsets may now belong to newer records.
     if (current[0]?.objectKey !== last.objectKey) return;
     const markers: DateMarker[] = [];
     for (const { objectKey, endOffset } of runs) {
@@ -128,7 +140,10 @@ export class DateMarkers {
     await this.#add({ streamId, config }, epoch, markers, now);
   }
 
-  /** Dates all records of the stream now, unless those below `endOffset` have a marker: commit times may be ahead. */
+  /**
+   * Adds a marker that dates all records of the stream to now, unless a marker already covers those below `endOffset`.
+   * Retention needs this because commit times can lie in the future too.
+   */
   async ensure(stream: DatedStream, epoch: number, endOffset: number, clock: Clock): Promise<void> {
     if (storedEnd(await this.read(stream.streamId), epoch, clock.now() + FUTURE_MAX) >= endOffset) return;
     const { nextOffset } = await this.#coordinator.streamTotals(stream.streamId);

@@ -1,4 +1,4 @@
-/** Holds a flow of bytes to a rate. */
+/** Limits a flow of bytes to a rate. */
 import type { Clock } from '../../base/clock.ts';
 
 export type Sleep = (milliseconds: number, signal?: AbortSignal) => Promise<void>;
@@ -7,7 +7,7 @@ export class Pace {
   readonly #bytesPerSecond: number;
   readonly #clock: Clock;
   readonly #sleep: Sleep;
-  /** When the bytes taken so far have been paid for. */
+  /** The time at which the rate allows the next bytes, given all that were taken so far. */
   #paidAt = 0;
 
   constructor(bytesPerSecond: number, clock: Clock, sleep: Sleep) {
@@ -16,7 +16,7 @@ export class Pace {
     this.#sleep = sleep;
   }
 
-  /** Resolves when `bytes` may flow. What was not used before is not saved up. */
+  /** Resolves when the caller may transfer `bytes`. Idle time earns no credit for a later burst. */
   async take(bytes: number): Promise<void> {
     if (this.#bytesPerSecond === Infinity) return;
     const now = this.#clock.monotonic();

@@ -12,7 +12,10 @@ import { toBytes, toMilliseconds } from '../../units/values.ts';
 export type { CompactionOptions, CompactionSettings };
 
 const SECOND = 1_000;
-/** A job's outputs are reserved for an hour: half of that is left for everything but reading at the set rate. */
+/**
+ * The longest time that a job may need to read its inputs at `bytesPerSecond`. Its outputs are reserved for an hour,
+ * which leaves half an hour for everything else.
+ */
 const JOB_TIME_MAX = 30 * 60 * SECOND;
 
 type OptionName = keyof CompactionSettings;
@@ -27,7 +30,7 @@ const ORDERED: readonly (readonly [OptionName, OptionName])[] = [
   ['minInputs', 'maxInputs'],
 ];
 
-/** Fills in the defaults; throws `ERR_MILLRACE_INVALID_ARGUMENT` for what no planner could work with. */
+/** Fills in the defaults. Throws `ERR_MILLRACE_INVALID_ARGUMENT` for invalid or contradictory options. */
 export function compactionSettings(
   options: CompactionOptions = {},
   memory: MemoryPlan = NO_BUDGET,

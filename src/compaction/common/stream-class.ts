@@ -1,19 +1,23 @@
 /**
- * Which streams may share an object. What dies together should lie together, and what has to be found and rewritten for
- * a reason of its own (a deadline, keys) should not drag other streams along.
+ * Sorts streams into classes, of which each gets its own outputs. Data that expires together should share objects,
+ * which can then be deleted whole. Streams that are rewritten for reasons of their own, such as a deletion deadline or
+ * key compaction, should not share objects with streams that would be copied needlessly.
  */
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { KeyCompaction } from '../../record/key-compaction.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
-/** Data that expires. `bucket` numbers intervals of `expiryBucket` since the epoch. */
+/**
+ * The prefix of the classes of data that expires. The *bucket* follows it: the number of the interval of
+ * `expiryBucket`, counted from 1970, in which the data expires.
+ */
 const EXPIRING = 'expires:';
 const COMPACTED = 'compacted:';
 const HOUR = 3_600_000;
 
 /**
- * Names the class of a stream's data. `lastTimestamp` is the newest record's: with age-bound retention all of the data
- * has expired once that one has.
+ * Returns the name of the class of a stream's data. `lastTimestamp` is that of the newest record, because under
+ * `retention.maxAge` all of the data has expired once that record has.
  */
 export function classOf(config: StreamConfig, lastTimestamp: number, expiryBucket: number): string {
   const { retention, cleanup, deletionDeadline } = config;
@@ -24,28 +28,40 @@ export function classOf(config: StreamConfig, lastTimestamp: number, expiryBucke
   return `${EXPIRING}${Math.floor((lastTimestamp + retention.maxAge) / expiryBucket)}`;
 }
 
-/** Keyed streams whose jobs cannot wait for a day would have their neighbours copied as often. */
+/**
+ * Divides keyed streams by their deletion deadline. A stream with a deadline of less than a day is rewritten often, and
+ * the other streams in its objects would be copied just as often.
+ */
 function paceOf(deletionDeadline: number = Infinity): string {
   if (deletionDeadline <= HOUR) return 'deadline:minutes';
   if (deletionDeadline < 24 * HOUR) return 'deadline:hours';
   return deletionDeadline < Infinity ? 'deadline' : 'keys';
 }
 
-/** An object is rewritten by the shortest time of its streams, so these differ by less than a factor of two. */
+/**
+ * Divides keyed streams so that `maxLag` and `tombstoneRetention` differ by less than a factor of two within a class,
+ * because the shortest time among its streams decides when an object is rewritten.
+ */
 function timesOf({ maxLag, tombstoneRetention }: KeyCompaction = {}): string {
   const division = (name: string, time: number | undefined): string =>
     time === undefined ? '' : `:${name} ${Math.ceil(Math.log2(time + 1))}`;
   return division('lag', maxLag) + division('tombstones', tombstoneRetention);
 }
 
-/** So little keyed data is cheap to copy for the sake of any stream. */
+/** Up to this many bytes of keyed streams are cheap enough to copy whenever any stream in their object is due. */
 export const SMALL_KEYED_BYTES: number = 64 * KIB;
 /** A keyed stream of this size has objects of its own. */
 const LARGE_KEYED_BYTES: number = 8 * MIB;
 
 /**
- * Divides the class of keyed streams by size, because small ones are due far more often than large ones. A stream is
- * set `apart` if it was copied only for the sake of others, or would have others copied for its own.
+ * Divides a class of keyed streams by size. A job rewrites whole objects, and small streams are due far more often than
+ * large ones. `apart` separates a stream further: it is `idle` if it was copied only because other streams were due,
+ * and `busy` if its frequent jobs would copy other streams.
+ *
+ * Rejected designs:
+ * - An object for every keyed stream makes 100,000 objects of 100,000 tiny streams.
+ * - Each further size class keeps another output open, which takes a job's memory.
+ * - Moving one stream out of a shared object leaves its replaced values there, which deletion deadlines forbid.
  */
 export function keyedClass(className: string, streamId: number, bytes: number, apart?: 'idle' | 'busy'): string {
   if (bytes >= LARGE_KEYED_BYTES) return `${className}:stream ${streamId}`;
@@ -53,22 +69,25 @@ export function keyedClass(className: string, streamId: number, bytes: number, a
   return bytes > SMALL_KEYED_BYTES ? `${className}:medium` : className;
 }
 
-/** The class without the divisions of keyed streams. */
+/** Returns the name of the class without the suffixes that divide keyed streams. */
 export function undivided(className: string): string {
   return className.replace(/(keys|deadline):.*/, '$1');
 }
 
-/** The class of key-compacted data, which never lies beside data that is not. */
+/** Returns the class for key-compacted data, which never shares an object with uncompacted data. */
 export function compactedClass(className: string): string {
   return `${COMPACTED}${className}`;
 }
 
-/** The class of large runs in a merge of small ones, so that the next such merge need not copy them again. */
+/**
+ * Returns the class for large runs in a merge that lowers the number of runs. They get their own outputs, so that the
+ * next such merge need not copy them again.
+ */
 export function largeClass(className: string): string {
   return `large:${bucketOf(className) === undefined ? className : EXPIRING}`;
 }
 
-/** The bucket of expiring data; `undefined` for every other class. */
+/** Returns the bucket of a class of expiring data, or `undefined` for any other class. */
 export function bucketOf(className: string): number | undefined {
   return className.startsWith(EXPIRING) ? Number(className.slice(EXPIRING.length)) : undefined;
 }

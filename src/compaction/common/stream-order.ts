@@ -1,12 +1,12 @@
-/** Goes through what several objects hold, stream by stream: a k-way merge. Pure. */
+/** Goes through the contents of several objects stream by stream, with a k-way merge. Pure. */
 
-/** Entries by ascending stream id. */
+/** A list of items, such as an object's runs or parts, that is sorted by stream id. */
 export interface StreamList {
   readonly length: number;
   streamIdAt(index: number): number;
 }
 
-/** The entries from `from` up to `to` in the list of `source`. */
+/** The items of one stream in the list of `source`, from the index `from` up to but not including `to`. */
 export interface StreamEntries<Source> {
   readonly source: Source;
   readonly streamId: number;
@@ -21,7 +21,7 @@ interface Cursor<Source> {
   streamId: number;
 }
 
-/** For each stream, by ascending id, its entries in each source that has any. */
+/** For each stream, by ascending id, yields the range of its items in each source that has any. */
 export function* inStreamOrder<Source>(
   sources: readonly Source[],
   listOf: (source: Source) => StreamList,

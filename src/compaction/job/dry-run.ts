@@ -8,7 +8,10 @@ import type { Room } from '../plan/plan-share.ts';
 import type { CompactionRunner } from '../rewrite/rewrite-job.ts';
 import type { SteppedJob } from './stepped-job.ts';
 
-/** Bytes of its outputs and commits; `undefined` when its inputs were not to be had. Rejects as the job would. */
+/**
+ * Returns the bytes that the job's outputs and commits would take, or `undefined` if its inputs are leased or gone. It
+ * rejects with any error that the real job would meet.
+ */
 export async function dryRun(
   job: SteppedJob,
   room: Pick<Room, 'previewJob'>,

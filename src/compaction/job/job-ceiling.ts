@@ -1,30 +1,39 @@
-/** A job that outlasts its reservations cannot commit, and would not if repeated: later jobs get less input. */
+/**
+ * Limits the input of steps after one was too slow. A step that outlasts the reservations of its outputs cannot commit,
+ * and repeating it with the same input would fail again.
+ */
 import type { Clock } from '../../base/clock.ts';
 import { COORDINATOR_TIMES_DEFAULT } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 
 const { reservationTtl: RESERVATION_TIME } = COORDINATOR_TIMES_DEFAULT;
-/** The link may be faster by then, or the job was held up by an outage. */
+/**
+ * The limit ends after this time, because the network may have become faster, or an outage may have caused the delay.
+ */
 const CEILING_TIME: number = 24 * RESERVATION_TIME;
 
 export class JobCeiling {
   readonly #clock: Clock;
   #bytes = Infinity;
-  /** By the monotonic clock. */
+  /** When the limit ends, by the monotonic clock. */
   #until = -Infinity;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** The most input of one step for now. */
+  /** The current limit on the input bytes of one step. */
   get bytes(): number {
     return this.#clock.monotonic() >= this.#until ? Infinity : this.#bytes;
   }
 
-  /** Aims at half a reservation, at the pace of the job that failed. */
+  /**
+   * Notes a failed step. If it outlasted its reservations, later steps are limited to what it read in half of a
+   * reservation's time.
+   */
   failed(inputBytes: number, duration: number, error: unknown): void {
-    // An outage or a suspended process says nothing about the pace, and a small job would leave room for no merge.
+    // After an outage or a suspension of the process, the duration says nothing about the speed. A limit derived from a
+    // small step could then be too low for any merge.
     const wasHeldUp =
       isMillraceError(error, 'ERR_MILLRACE_UNAVAILABLE') || isMillraceError(error, 'ERR_MILLRACE_LEASE_LOST');
     if (duration < RESERVATION_TIME || wasHeldUp) return;

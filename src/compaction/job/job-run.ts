@@ -1,4 +1,7 @@
-/** The life of one job: leased, kept alive, run, committed; or given up, with nothing left behind. */
+/**
+ * Runs one step, which the coordinator calls a job: leases its inputs, renews the lease, has the outputs written, and
+ * commits them. If that fails, it releases the inputs and discards the outputs.
+ */
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { Clock } from '../../base/clock.ts';
 import { inSlices, Slicer } from '../../base/slices.ts';
@@ -30,41 +33,47 @@ export interface JobEnvironment {
   readonly clock: Clock;
   readonly sleep: Sleep;
   readonly settings: CompactionSettings;
-  /** Who takes the lease, for people that look at the jobs of a store. */
+  /** The name of the lease's holder, for people who inspect the jobs of a store. */
   readonly worker: string;
-  /** Where keys go that do not fit in memory. Default the system's temporary directory. */
+  /**
+   * The directory for a temporary file of the keys that do not fit in memory. Default the system's temporary directory.
+   */
   readonly spillDirectory?: string | undefined;
-  /** What to leave out of a feed's index. Default nothing. */
+  /** The dead entries to remove, if the job prunes the index of a feed. Default none. */
   readonly deadEntries?: DeadEntries | undefined;
-  /** As in `RewriteJob`. */
+  /** Whether the job runs in the background, and so may wait for the jobs of other stores. */
   readonly mayWait?: boolean;
-  /** Gives the job up. */
+  /** Aborts the job. */
   readonly signal: AbortSignal;
-  /** Told the live bytes that the lease has given the job. */
+  /** Is called with the bytes of the job's input runs, once they are leased. */
   readonly leased?: (bytes: number) => void;
 }
 
-/** What a job has done; `undefined` when its inputs were no longer to be had. */
+/** What a committed step has done. */
 export interface JobReport {
   readonly plan: JobPlan;
   readonly inputs: number;
   readonly outputs: number;
   readonly result: { readonly counters: Readonly<RewriteCounters> };
-  /** How many fewer runs its outputs have than its inputs gave it. */
+  /** The number of input runs minus the number of output runs. */
   readonly runsRemoved: number;
-  /** For a sweep: as in the layout, and the outputs that are not key-compacted. */
+  /**
+   * The next step of a sweep needs these three fields: the offset up to which the stream is now compacted, the offset
+   * from which its records are unripe, and the keys of the outputs that are not compacted.
+   */
   readonly completeTo: number;
   readonly heldFrom?: number | undefined;
   readonly uncompactedKeys: readonly string[];
 }
 
-/** Attempts of a commit whose answer was lost. */
+/** How often a commit is attempted while the coordinator cannot be reached. */
 const COMMIT_ATTEMPTS = 8;
 const COMMIT_PAUSE = 200;
 /** The work of saving one stream's date markers, and of one call to the coordinator, apart from their runs. */
 const SAVE_WORK = 40;
 const CALL_WORK = 8;
 
+/** Resolves with `undefined` if an input has been leased by another job, or is gone. */
 export async function runPlan(plan: JobPlan, environment: JobEnvironment): Promise<JobReport | undefined> {
   const { coordinator, worker, settings } = environment;
   const job = await coordinator.claimJob(worker, plan, settings.lease);
@@ -140,7 +149,10 @@ class JobRun {
     }
   }
 
-  /** A deadline or a full disk deletes an input that died during the job: that is not corruption. */
+  /**
+   * Whether an input has become garbage during the job. A deletion deadline or a full disk can have it deleted at once,
+   * so its absence is not corruption.
+   */
   async #hasDeadInput(): Promise<boolean> {
     const keys = this.#job.inputs.map(({ key }) => key);
     const classes = await this.#environment.coordinator.classifyKeys(keys).catch(() => []);
@@ -149,7 +161,8 @@ class JobRun {
 
   async #saveDates(): Promise<void> {
     const { coordinator, clock, settings, signal } = this.#environment;
-    // The earlier of the two clocks, as for expiry.
+    // This takes the earlier of the local time and the coordinator's time at the lease, as retention does when it
+    // judges expiry.
     const now = Math.min(clock.now(), this.#job.leaseUntil - settings.lease);
     const markers = new DateMarkers(coordinator);
     await sideBySide(await inSlices(undatedRunsOf(this.#job, now), this.#slicer), async (undated) => {
@@ -159,7 +172,10 @@ class JobRun {
     });
   }
 
-  /** From here on the runs of the inputs are in the layout alone: there are many, and they would stay to the end. */
+  /**
+   * Plans the layout, and then drops the job's own lists of input runs. They are large, and would otherwise stay in
+   * memory until the job ends.
+   */
   async #layOut(now: number): Promise<Omit<Layout, 'outputs'> & { readonly layout: SerializedLayout }> {
     const needed = await this.#neededTracking();
     const hasLag = this.#job.streams.some(({ stream }) => stream.config.keyCompaction?.minLag !== undefined);
@@ -180,8 +196,9 @@ class JobRun {
   }
 
   /**
-   * Of the streams with tracking, or with runs in front of the log start, in the inputs. Asked for after the lease
-   * began: from then on it can only become less.
+   * Fetches the runs whose tracking is still needed, for each stream whose input runs hold tracking or begin below the
+   * log start. This happens after the lease began. From then on input runs can only stop being needed, so the answer
+   * stays safe.
    */
   async #neededTracking(): Promise<Map<number, readonly FoundRun[]>> {
     const { coordinator } = this.#environment;
@@ -208,7 +225,8 @@ class JobRun {
 
   async #now(): Promise<number> {
     const { coordinator, settings } = this.#environment;
-    // Inline objects are merged several times a second, and the totals cost a scan of the tables.
+    // For inline objects, the time is derived from the lease. They are merged several times a second, which is too
+    // often for another query to the coordinator.
     return this.#plan.inputKeys.some(isInlineKey)
       ? this.#job.leaseUntil - settings.lease
       : coordinator.coordinatorTime();
@@ -257,7 +275,10 @@ class JobRun {
     return times;
   }
 
-  /** A lost answer is asked for again: the commit is idempotent by job. */
+  /**
+   * Commits, and retries after an outage. That is safe even if only the reply was lost, because the coordinator
+   * recognizes a repeated commit of a job.
+   */
   async #commit(commit: CommitJob): Promise<void> {
     const { coordinator, sleep } = this.#environment;
     const pause = (failures: number): Promise<void> => sleep(COMMIT_PAUSE * failures);
@@ -265,8 +286,9 @@ class JobRun {
   }
 
   /**
-   * Renews the lease until the job has ended. A renewal that fails is tried again at the next heartbeat, as long as the
-   * lease may still hold; by this thread's own clock, which is the stricter one of the two.
+   * Renews the lease until the job has ended. A failed renewal is retried at the next heartbeat. The job is cancelled
+   * if a renewal is refused, or if none has succeeded for the length of the lease. That is measured by this thread's
+   * clock, from before the request, which is stricter than the coordinator's measure.
    */
   async #keepAlive(): Promise<void> {
     const { coordinator, settings, clock, sleep } = this.#environment;
@@ -301,19 +323,25 @@ class JobRun {
     if (this.#lost) throw leaseLost(this.#job, undefined);
   }
 
-  /** The outputs become garbage, and the inputs free. What cannot be said now, the coordinator concludes from time. */
+  /**
+   * Turns the outputs into garbage, and releases the inputs. If the coordinator cannot be reached, it does both by
+   * itself when the reservations and the lease expire.
+   */
   async #giveUp(): Promise<void> {
     const { coordinator } = this.#environment;
     try {
       for (const key of this.#keys) await coordinator.abortObject(key);
       await coordinator.releaseJob(this.#job.jobId, this.#job.token);
     } catch {
-      // Reservation and lease end by themselves; the error that led here is the one to report.
+      // The reservations and the lease will expire. The caller reports the error that made the job fail, not this one.
     }
   }
 }
 
-/** None applies while the store's is endless, which says that the clock is not trusted. */
+/**
+ * Returns the `tombstoneRetention` of each stream that sets its own. It returns none while that of the store is
+ * `Infinity`, by which the driver signals that the clock is not trusted.
+ */
 function ownRetentions({ streams }: Job, { tombstoneRetention }: CompactionSettings): Map<number, number> {
   const retentions = new Map<number, number>();
   for (const { stream } of tombstoneRetention === Infinity ? [] : streams) {

@@ -1,4 +1,4 @@
-/** Decides where everything of a leased job goes, before a byte is read. Pure. */
+/** Plans the layout of a leased job, before any of its data is read. Pure. */
 import { required } from '../../base/assert.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
@@ -31,18 +31,18 @@ type LayoutSettings = Pick<
   'targetBytes' | 'maxBytes' | 'expiryBucket' | 'dirtyRatio' | 'tombstoneRetention'
 >;
 type NeededRuns = ReadonlyMap<number, readonly FoundRun[]>;
-/** By object key. */
+/** The commit times of objects, by their keys. */
 type CommitTimes = ReadonlyMap<string, number>;
 
-/** Parents that become one run. */
+/** Parents that are joined into one output run. */
 interface Group {
   readonly output: number;
   readonly parents: PlacedParent[];
 }
 
 /**
- * `needed`: by stream, the oldest run whose tracking is still needed, and such runs of the inputs.
- * `commits`: of the inputs with records from before 1973.
+ * `needed` lists, by stream, the oldest run whose tracking is still needed, and all such runs in the inputs. `commits`
+ * has the commit times of the inputs with timestamps from before 1973, from which their `minLag` counts.
  */
 export function* planLayout(
   job: Job,
@@ -74,7 +74,7 @@ export function* planLayout(
       }
     }
   }
-  // Outputs of which everything was dropped leave holes in the numbering.
+  // An output whose runs were all dropped leaves a hole in the array, and is skipped.
   const outputs = [...runs.keys()].flatMap((index) => {
     const contents = runs[index];
     if (contents === undefined) return [];
@@ -110,7 +110,10 @@ function* parentsByStream(
   return streams;
 }
 
-/** Gives a period to the stream's first unripe run, and to all uncompacted ones behind it. */
+/**
+ * Holds back the stream's first unripe run, and all uncompacted runs after it, from key compaction. Each gets a
+ * `period`, the end of the time span that its timestamps fall into, and only runs of one period are joined.
+ */
 function holdBack(
   job: Job,
   { stream: { config } }: JobStream,
@@ -128,7 +131,7 @@ function holdBack(
     if (run.firstOffset >= heldFrom) period ??= 0;
     if (minLag !== undefined && ripeAt(run, minLag) > trustedTime(now, settings)) {
       const length = periodOf(config.keyCompaction);
-      // Stray timestamps must not make for more periods.
+      // The time is clamped, so that timestamps far in the past or the future do not create more periods.
       const time = Math.max(now - minLag, Math.min(run.lastTimestamp, now + length));
       period = Math.max(period ?? 0, periodEnd(time, length));
     }
@@ -148,33 +151,40 @@ function classify(
   const { removesRuns = false, compacted = false, separatesIdle = false, spills = true, sweptTo } = needsOf(job);
   const cleanBytes = parents.reduce((sum, parent) => sum + (isCompacted(parent) ? parent.run.byteLength : 0), 0);
   const isDue = cleanBytes > 0 && bytes - cleanBytes >= bytes * settings.dirtyRatio;
-  // Its jobs are never put off, however much of others they copy.
+  // Key compaction of a stream with `retention.maxBytes` is never put off, however much of other streams it copies. So
+  // such a stream is kept apart from them.
   const isBusy = isDue && job.kind === 'keyCompaction' && config.retention.maxBytes !== undefined;
   const apart = separatesIdle && cleanBytes === bytes ? 'idle' : isBusy ? 'busy' : undefined;
   const ownClass = config.cleanup === 'compact' ? keyedClass(byRules, streamId, bytes, apart) : byRules;
   const className = removesRuns && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
   const records = parents.reduce((sum, { run }) => sum + run.records, 0);
-  // A sweep exceeds the limit only with an object that does so alone.
+  // Keys are compared only within the limit on records. A sweep and a job on one compacted object are exempt, because
+  // they exceed it only if a single object does.
   const fits = records <= JOB_LIMITS.keyedRecords || sweptTo !== undefined || (compacted && job.inputs.length === 1);
   const keyed = config.cleanup === 'compact' && fits;
   const compacts = keyed && job.kind === 'keyCompaction';
-  // Any job renews the commit time by which tombstones age, so it has to date them, and to drop the expired ones.
+  // The age of a tombstone counts from its object's commit, and every job renews that time. So every kind of job must
+  // write the old time into the tombstones' frames, and drop those that have expired.
   const dates = keyed && parents.some(keepsTombstones);
-  // Thinning out new records alone would lose the oldest timestamp, from which `maxLag` counts. A full disk needs it.
+  // Under `maxLag`, a job drops replaced records among new runs only if it also has the stream's beginning. Otherwise
+  // the runs would stay uncompacted and lose their oldest timestamp, from which `maxLag` counts. Sweeps are exempt, and
+  // so are jobs on a full disk, which need the space.
   const thins = config.keyCompaction?.maxLag === undefined || sweptTo !== undefined || !spills;
   let beginning = Math.max(firstOffset, sweptTo ?? 0);
   for (const parent of parents) {
     const { run } = parent;
     const mayDrop = thins || isCompacted(parent) || run.firstOffset <= beginning;
     const takesPart = compacts && mayDrop && parent.period === undefined;
-    // The unbroken beginning: each run starts where the last one ended, the first one at the log start or below.
+    // A run belongs to the stream's unbroken beginning if it starts where the previous one ended, and the first of them
+    // starts at or below the log start. In a sweep, the beginning includes what earlier steps have covered.
     const isUnbroken = takesPart && run.firstOffset <= beginning;
     beginning = isUnbroken ? Math.max(beginning, run.endOffset) : -1;
     const complete = isUnbroken || (compacted && isCompacted(parent));
     parent.className = isCompacted(parent) || complete ? compactedClass(className) : className;
     if (takesPart || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
   }
-  // Keeping packed data packed costs next to nothing.
+  // If all parents are packed, the output stays packed even in a job that does not pack, because that costs almost
+  // nothing.
   const packs = needsOf(job).packs === true || parents.every(({ isPacked }) => isPacked);
   const compression = packs && config.compression === 'zstd' ? 'zstd' : unpackedForm({ name, config });
   return { streamId, compression, isHidden: isHiddenName(name), firstOffset, parents };
@@ -190,7 +200,7 @@ function ordered(parents: Mutable<PlacedParent>[], { stretches }: JobStream): Mu
   );
 }
 
-/** Runs that cover nothing share their offset with the run behind them. */
+/** Orders a stream's runs. A run without offsets has the same first offset as the run after it, and must come first. */
 function inStreamOrder(left: FoundRun, right: FoundRun): number {
   const byOffset = left.firstOffset - right.firstOffset || left.nextOffset - right.nextOffset;
   if (byOffset !== 0) return byOffset;
@@ -221,8 +231,9 @@ function groupsOf(stream: StreamParents, assigner: OutputAssigner, join: boolean
 }
 
 /**
- * `undefined` when nothing of the parents is needed. `oldest` is the first run with needed tracking, `names` are all of
- * them: most streams have none, and then no run has to be named.
+ * Lays out the run that joins `group`, or returns `undefined` if none of its records and tracking is needed. `oldest`
+ * is the stream's first run with needed tracking, and `names` has the `runName` of each such run. Most streams have
+ * none, which saves computing any names.
  */
 function layOutRun(
   { streamId, compression, firstOffset: logStart }: StreamParents,
@@ -232,13 +243,14 @@ function layOutRun(
 ): LayoutRun | undefined {
   const first = (group[0] as PlacedParent).run;
   const end = (group.at(-1) as PlacedParent).run.endOffset;
-  // Few are copied: a job may have tens of thousands.
+  // Only the runs with needed tracking are copied into new objects, because a job may have tens of thousands of runs.
   const parents = group.map(({ run }): LayoutParent => {
     return names?.has(runName(run)) === true ? { tracking: true, ...run } : run;
   });
   const oldestName = oldest && runName(oldest);
   const snapshot = oldestName !== undefined && group.some(({ run }) => runName(run) === oldestName);
-  // A run that stays in front, kept for its tracking, has to be followed without a gap: then nothing is cut off.
+  // The output normally starts at the log start. But if an earlier run is kept for its tracking, the stream's runs must
+  // follow it without a gap, so the output keeps covering the trimmed offsets.
   const inFront = oldest === undefined || snapshot || oldest.firstOffset > first.firstOffset;
   const visibleFrom = Math.max(first.firstOffset, Math.min(logStart, end));
   const firstOffset = inFront ? visibleFrom : first.firstOffset;
@@ -248,11 +260,15 @@ function layOutRun(
   return { streamId, firstOffset, nextOffset: end, visibleFrom, compression, snapshot, keys, parents };
 }
 
-/** Generation 0 is for objects of appends alone. Merged inline objects are what one flush could have written. */
+/**
+ * Returns the generation that a parent's data has after the job, if no tombstone is left in it. Any job raises flushed
+ * data above the first generation, except a merge of inline objects, whose output one flush could have written.
+ */
 function generationOf(job: Job, parent: PlacedParent): Generation {
   const { run, keys, keyState, isPacked } = parent;
   if (isInlineKey(run.objectKey)) return { merges: 0, keyState: 'uncompacted', isPacked };
-  // The tombstones of a stream that no longer compacts keys would make the output due again and again.
+  // A job for expired tombstones marks its output free of them even for a stream that is no longer keyed, whose
+  // tombstones stay. Otherwise the output would be due again and again.
   const isExpiry = needsOf(job).compacted === true && job.inputs.length === 1 && isCompacted(parent);
   if (job.kind === 'keyCompaction' && (keys === 'complete' || isExpiry))
     return { merges: 0, keyState: 'tombstoneFree', isPacked };

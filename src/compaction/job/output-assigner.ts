@@ -1,4 +1,4 @@
-/** Spreads the input runs of a job over outputs: one class each, of about equal size. Pure. */
+/** Assigns the input runs of a job to outputs. Each class gets outputs of its own, of about equal size. Pure. */
 import { required } from '../../base/assert.ts';
 import type { PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import type { CompactionSettings } from '../common/settings.ts';
@@ -6,8 +6,8 @@ import { outputsFor } from '../common/sizes.ts';
 import { bucketOf, undivided } from '../common/stream-class.ts';
 
 /**
- * Classes of one job. Each has an output open while the job goes through the streams, and so takes memory: beyond this
- * many, neighbouring buckets of expiring data share outputs.
+ * Each class keeps an output open while the job goes through the streams, which takes memory. So if a job has more
+ * classes than this, classes that expire in adjacent intervals share outputs.
  */
 export const CLASSES_MAX = 8;
 
@@ -19,7 +19,10 @@ interface ClassOutputs {
 
 export class OutputAssigner {
   readonly #maxBytes: number;
-  /** By class, for the streams that are not packed and for those that are: an object is flagged as a whole. */
+  /**
+   * The current output of each class, in two maps: for the streams that are not packed, and for those that are. They
+   * must not share outputs, because the flag of packing applies to a whole object.
+   */
   readonly #sides: readonly Map<string, ClassOutputs>[];
   readonly #packs: boolean;
   #outputs = 0;
@@ -45,7 +48,10 @@ export class OutputAssigner {
     });
   }
 
-  /** The number of the output that takes the run. Runs come by stream and offset, each once. */
+  /**
+   * Returns the number of the output that takes the run. It must be called once for each run, in the order of streams
+   * and offsets.
+   */
   place(stream: StreamParents, { className, run }: PlacedParent): number {
     const place = required(this.#sides[this.#sideOf(stream)]?.get(className), 'every class of the job was counted');
     const full = place.bytes >= place.share || place.bytes + run.byteLength > this.#maxBytes;
@@ -57,7 +63,10 @@ export class OutputAssigner {
     return place.output;
   }
 
-  /** Hidden streams will never need packing, so they need no outputs of their own. */
+  /**
+   * Returns 1 for a stream that goes into packed outputs, or else 0. Hidden streams will never need packing, so they
+   * may join the packed outputs instead of causing unpacked ones.
+   */
   #sideOf({ compression, isHidden }: StreamParents): number {
     return Number(compression === 'zstd' || (this.#packs && isHidden === true));
   }
@@ -68,7 +77,10 @@ export class OutputAssigner {
   }
 }
 
-/** Groups class names that share outputs: at most `most` groups, as far as joining buckets of time gets there. */
+/**
+ * Groups the classes that share outputs. To get down to `most` groups, it combines classes that expire in adjacent
+ * intervals, and no others, so more groups may remain.
+ */
 export function combineClasses(bytes: ReadonlyMap<string, number>, most: number = CLASSES_MAX): string[][] {
   const buckets: { names: string[]; bytes: number }[] = [];
   const groups: string[][] = [];
@@ -77,7 +89,8 @@ export function combineClasses(bytes: ReadonlyMap<string, number>, most: number 
     if (bucketOf(name) === undefined) groups.push([name]);
     else buckets.push({ names: [name], bytes: size });
   }
-  // Keyed streams must not take the outputs of expiring data, which would then outlive its day.
+  // The subdivisions of keyed streams are not counted. They would force more classes of expiring data together, whose
+  // objects could then not be deleted when the earlier data expires.
   const shared = new Set(groups.flat().map(undivided)).size;
   while (buckets.length > 1 && shared + buckets.length > most) {
     let smallest = 0;

@@ -1,4 +1,7 @@
-/** Objects whose jobs have failed: they rest, longer each time, so that one corrupt object does not stop all others. */
+/**
+ * Keeps the inputs of failed jobs away from the planners for a while, so that one corrupt object does not block all
+ * other work. This *rest* gets longer with each failure.
+ */
 import type { Clock } from '../../base/clock.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
@@ -8,12 +11,12 @@ import { lru } from '../../base/lru.ts';
 
 const REST_FIRST = 1_000;
 const REST_MAX = 3_600_000;
-/** Objects remembered: the oldest are forgotten, and tried again early. */
+/** The most objects that are remembered. Beyond that the oldest are forgotten, and so are retried early. */
 const REMEMBERED_MAX = 10_000;
 
 interface Rest {
   readonly failures: number;
-  /** By the monotonic clock. */
+  /** When the rest ends, by the monotonic clock. */
   readonly until: number;
 }
 
@@ -26,7 +29,7 @@ export class RestingInputs {
     this.#clock = clock;
   }
 
-  /** The view with resting objects out of the planners' reach. */
+  /** Returns the view with the resting objects marked as leased, so that no planner takes them. */
   without(view: CompactionView): CompactionView {
     const now = this.#clock.monotonic();
     return {
@@ -39,7 +42,10 @@ export class RestingInputs {
     return (this.#rests.peek(key)?.until ?? 0) > now;
   }
 
-  /** A commit with these inputs was refused: runs between theirs, in other objects, may have been overlooked. */
+  /**
+   * Whether the coordinator has refused a commit with one of these inputs. The job may have joined two runs although
+   * another object has a run between them, so the next attempt joins none.
+   */
   hadConflict({ inputKeys }: JobPlan): boolean {
     return inputKeys.some((key) => this.#conflicts.has(key));
   }
@@ -65,7 +71,7 @@ export class RestingInputs {
   }
 }
 
-/** The key of the object that an error names, if any. */
+/** Returns the key of the object that an error names, if any. */
 export function culpritOf(error: unknown): unknown {
   return isMillraceError(error) ? (error.details['objectKey'] ?? error.details['key']) : undefined;
 }

@@ -1,4 +1,16 @@
-/** Splits a job into steps, each on a range of streams. Pure. */
+/**
+ * Splits a job into steps, each on a range of streams, which is possible because every object has its runs sorted by
+ * stream. Pure.
+ *
+ * The limits of a step bound the heap, the size of a commit and the work that a crash loses, whatever the size of the
+ * job. Each step writes its own outputs, so later merges find objects with narrow ranges of streams, of which few
+ * overlap.
+ *
+ * Rejected designs:
+ * - A higher limit for whole jobs is not enough: one merge of 64,000 runs already exhausts a heap of 128 MiB.
+ * - Splitting only the outputs by stream needs no new manifest event. But one flushed segment can hold half a million
+ *   runs, which would still be leased and committed at once.
+ */
 import type { Sliced } from '../../base/slices.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
@@ -9,14 +21,17 @@ import type { ObjectFacts } from '../view/view.ts';
 
 export interface StepLimits extends JobLimits {
   readonly maxBytes: number;
-  /** Of the inputs that are partly copied at any time, and so take space twice. Default no limit. */
+  /**
+   * The limit on the bytes of the inputs that are partly copied at any one time. Their data takes disk space twice,
+   * because an input is deleted only after its last step. Default unlimited.
+   */
   readonly doubledBytes?: number;
 }
 
-/** However short space is, a merge joins so many runs of a stream. */
+/** A merge may always take this many inputs that span the same stream, however little disk space is free. */
 const DEPTH_MIN = 4;
 
-/** What the splitting needs to know of an input's live runs, outside the heap. */
+/** The stream, first offset and size of each live run of an input, kept outside the heap. */
 export class InputRuns implements StreamList {
   readonly key: string;
   length = 0;
@@ -25,7 +40,7 @@ export class InputRuns implements StreamList {
   readonly firstOffsets: Float64Array;
   readonly #streamIds: Uint32Array;
 
-  /** An object never gains runs, so there is room for all that are still live. */
+  /** The arrays are sized by the view's count of live runs. That is enough, because an object never gains runs. */
   constructor({ key, liveRuns }: Pick<ObjectFacts, 'key' | 'liveRuns'>) {
     this.key = key;
     this.bytes = new Float32Array(liveRuns);
@@ -33,7 +48,7 @@ export class InputRuns implements StreamList {
     this.#streamIds = new Uint32Array(liveRuns);
   }
 
-  /** Runs come in the order of their segment. */
+  /** Adds runs, which must come in their order within the segment. */
   add(runs: readonly Pick<FoundRun, 'streamId' | 'firstOffset' | 'byteLength'>[]): this {
     for (const { streamId, firstOffset, byteLength } of runs) {
       this.#streamIds[this.length] = streamId;
@@ -50,7 +65,7 @@ export class InputRuns implements StreamList {
   }
 }
 
-/** A step in the making. */
+/** A step that is being filled. */
 class Step {
   readonly inputs = new Set<InputRuns>();
   runs = 0;
@@ -58,7 +73,10 @@ class Step {
   from = 0;
   to = 0;
 
-  /** Takes the entries if they fit. An empty step takes those of one input in any case. */
+  /**
+   * Adds the runs of one stream to the step if they fit, and returns whether it did. An empty step always accepts the
+   * runs of a single input.
+   */
   take(entries: readonly StreamEntries<InputRuns>[], limits: StepLimits): boolean {
     let { runs, bytes } = this;
     let inputs = this.inputs.size;
@@ -80,7 +98,10 @@ class Step {
   }
 }
 
-/** A step has room for the inputs that end in its range and for as many that begin there. */
+/**
+ * A step may have twice `streamInputs` inputs: that many whose streams end within its range, and as many whose streams
+ * begin there.
+ */
 function fits(runs: number, bytes: number, inputs: number, limits: StepLimits): boolean {
   return runs <= limits.stepRuns && bytes <= limits.maxBytes && inputs <= 2 * limits.streamInputs;
 }
@@ -89,10 +110,11 @@ export function fitsOneStep(inputs: readonly ObjectFacts[], limits: StepLimits):
   return fits(liveRunsOf(inputs), liveBytesOf(inputs), inputs.length, limits);
 }
 
-/** Together, the steps take every run of the inputs once. */
+/** Returns steps that together take every run of the inputs exactly once. */
 export function* splitIntoSteps(plan: JobPlan, inputs: readonly InputRuns[], limits: StepLimits): Sliced<JobPlan[]> {
   const isKeyed = plan.kind === 'keyCompaction';
-  // Keys are compared within a step, and their planner has already limited what a stream brings to it.
+  // Key compaction does not divide a stream between steps for its runs or bytes, because keys are compared only within
+  // a step. Its planner has already limited how much of each stream the job takes.
   const ofOneStream = isKeyed ? { ...limits, stepRuns: Infinity, maxBytes: Infinity } : limits;
   const steps: JobPlan[] = [];
   let step = new Step();
@@ -112,7 +134,8 @@ export function* splitIntoSteps(plan: JobPlan, inputs: readonly InputRuns[], lim
       if (add(entries, limits)) continue;
       entries.sort((left, right) => firstOffsetOf(left) - firstOffsetOf(right));
       for (let index = 0; index < entries.length; index += 1) {
-        // Two inputs whose runs alternate go together, or the job would join none of them and be planned again.
+        // Two inputs whose runs of this stream alternate must share a step. Otherwise the job would join none of those
+        // runs, and would be planned again.
         const pair = entries.slice(index, index + 2);
         if (alternate(pair) && (add(pair, ofOneStream) || add(pair, { ...ofOneStream, stepRuns: Infinity })))
           index += 1;
@@ -135,13 +158,14 @@ function firstOffsetOf({ source, from }: StreamEntries<InputRuns>): number {
 }
 
 /**
- * Groups the inputs, in order, so that those of a group that span any one stream are within the limits. Otherwise each
- * step would read a few runs from each of thousands of objects, and none of them could be deleted before the end.
+ * Divides the inputs, in order, into groups that are merged one after another. Within a group, the inputs that span any
+ * one stream stay within the limits. Otherwise each step would read a few runs from each of thousands of objects, and
+ * none of those could be deleted before the job ends.
  */
 function* layersOf(all: readonly InputRuns[], limits: StepLimits): Sliced<InputRuns[][]> {
   const { streamInputs, doubledBytes = Infinity } = limits;
   const inputs = all.filter(({ length }) => length > 0);
-  // The most inputs overlap where one of them begins.
+  // The overlap of inputs is greatest at a stream where one of them begins, so it is counted only at those streams.
   const starts = Uint32Array.from(inputs, (input) => input.streamIdAt(0)).sort();
   const depths = new Uint32Array(starts.length);
   const bytes = new Float64Array(starts.length);

@@ -8,18 +8,20 @@ import type { CompactionSettings } from '../common/settings.ts';
 import type { CompactionView, ObjectFacts } from '../view/view.ts';
 
 /**
- * Key compaction of one stream that is too large for a step. Each step takes the `window` of new records, as the
- * previous step left it, with the next part of what was `compacted` before. The last one makes the window compacted.
+ * The plan of a sweep. `window` is a portion of the stream's new records, and `compacted` divides its compacted records
+ * into portions. Each step rewrites one of the latter together with the window, in the objects where the previous step
+ * has left it. The window counts as compacted only after the last step, so an interrupted sweep starts again, and is
+ * never wrong.
  */
 export interface KeySweep {
   readonly streamId: number;
-  /** Keys of objects, in the order of offsets. */
+  /** This field and the next hold keys of objects, in the order of the stream's offsets. */
   readonly compacted: readonly (readonly string[])[];
   readonly window: readonly string[];
 }
 
 export interface Plan extends JobPlan {
-  /** Lower is more urgent, also among the plans of different rounds. */
+  /** A lower rank is more urgent. Ranks of different rounds can be compared. */
   readonly rank?: number;
   readonly sweep?: KeySweep;
 }
@@ -27,53 +29,68 @@ export interface Plan extends JobPlan {
 export interface PlanRequest {
   readonly view: CompactionView;
   readonly settings: CompactionSettings;
-  /** Ignore ages and ratios: whatever a job would improve is due. */
+  /** Whether to ignore ages and ratios, so that every job that would improve something is due. */
   readonly force?: boolean;
-  /** Only objects that hold this stream. */
+  /** If set, only objects that hold this stream are planned. */
   readonly streamId?: number | undefined;
-  /** Coordinator time of the `compact` call that this is for: neither its outputs nor later flushes are chased. */
+  /**
+   * The coordinator's time at which `compact` was called, if the round is for such a call. The call leaves out later
+   * flushes and does not force rewrites of its own outputs, or it might never end.
+   */
   readonly requestedAt?: number | undefined;
-  /** Up to which offset the call first found each keyed stream due. Its own passes renew the times that showed it. */
+  /**
+   * By stream id, the offset up to which the call of `compact` first found a keyed stream due. The call must remember
+   * that, because its own jobs renew the commit times that showed the stream to be due.
+   */
   readonly owedEnds?: Map<number, number>;
-  /** A merge of piled-up runs for this request has removed none. Default false. */
+  /**
+   * Whether this call of `compact` has already run a merge that was meant to remove runs and removed none. Default
+   * false.
+   */
   readonly hasMergedInVain?: boolean;
-  /** Merges for the bound on runs have not helped the store as it is. Default false. */
+  /** Whether merges for the bound on runs must wait, because recent ones have removed too few runs. Default false. */
   readonly mergesWait?: boolean;
-  /** Default `JOB_LIMITS`. */
+  /** The limits of a step. Default `JOB_LIMITS`. */
   readonly limits?: JobLimits;
-  /** The user has set `minFirstGenerationAge`: it then holds even when runs pile up. */
+  /** Whether the user has set `minFirstGenerationAge`, which then applies even when the runs exceed their bound. */
   readonly isAgeGiven?: boolean | undefined;
-  /** Likewise `maxGenerations`. */
+  /** Whether the user has set `maxGenerations`, which then applies even when the runs exceed their bound. */
   readonly areGenerationsGiven?: boolean | undefined;
-  /** Replaced objects stay for `DUMP_GRACE` in place of `deleteGrace`, if the deadlines allow it. */
+  /**
+   * Whether garbage stays for `DUMP_GRACE`, the long grace period of a shared store, in place of `deleteGrace`.
+   * Deletion deadlines can still shorten it.
+   */
   readonly keepsDumps?: boolean | undefined;
-  /** Whether a call of `compact` is under way, which leaves no packing for later. Default false. */
+  /**
+   * Whether a call of `compact` is under way. Jobs then pack even if appends are fast or merges are behind. Default
+   * false.
+   */
   readonly isCall?: boolean;
   /** Whether appends need the CPU time that packing would take. Default false. */
   readonly isLoaded?: boolean;
-  /** The jobs pack only if they read less than this together. Default 0. */
+  /** The planned jobs pack only if together they read fewer bytes than this. Default 0. */
   readonly packedBytes?: number;
-  /** The disk space that a job may take for packing alone. Default unlimited. */
+  /** The disk space that a job may use if its only purpose is packing. Default unlimited. */
   readonly freeBytes?: number;
-  /** The objects of jobs that have steps left, with the kinds of those jobs. */
+  /** By object key, the kind of the unfinished job that still needs the object. */
   readonly busy?: ReadonlyMap<string, JobPlan['kind']>;
-  /** The ids of the streams that replaced values keep above their `retention.maxBytes`. */
+  /** The ids of the keyed streams that exceed their `retention.maxBytes` because of replaced values. */
   readonly overfull?: ReadonlySet<number>;
-  /** What earlier rounds found. It saves work, and changes no plan. */
+  /** Remembers that earlier rounds found no key compaction due. It saves work, and changes no plan. */
   readonly quietKeys?: { readonly dirt: QuietKeys; readonly deadlines: QuietKeys } | undefined;
 }
 
-/** What a planner works with. */
+/** A request as each planner gets it, with its defaults filled in. */
 export interface PlanContext extends PlanRequest {
   readonly force: boolean;
   readonly limits: JobLimits;
-  /** Objects that no job has, by ascending time of commit. */
+  /** The objects that the planner may take, sorted by commit time. */
   readonly available: readonly ObjectFacts[];
 }
 
 export type Planner = (context: PlanContext) => Plan[] | Sliced<Plan[]>;
 
-/** The `reason` is for people: no code acts on it. */
+/** Makes a plan. `reason` is only a label for people, and no code acts on it. */
 export function planOf(
   kind: JobPlan['kind'],
   reason: string,
@@ -86,9 +103,9 @@ export function planOf(
 export interface GroupLimits {
   readonly maxInputs: number;
   readonly maxBytes: number;
-  /** Default unlimited. */
+  /** The most live runs in a group. Default unlimited. */
   readonly maxRuns?: number;
-  /** A group that has reached this much takes no more. Default none. */
+  /** A group that has reached this many bytes takes no more objects. Default unlimited. */
   readonly enoughBytes?: number;
 }
 
@@ -127,8 +144,8 @@ export function liveRunsOf(objects: readonly ObjectFacts[]): number {
 }
 
 /**
- * Whether a job's output of that time may be rewritten for a deadline. It waits a little, so that steady deletions
- * share a job, unless `compact` was called since.
+ * Whether an object that a job wrote at `writtenAt` may already be rewritten for a deletion deadline. It first waits a
+ * little, so that one job erases many of a steady flow of deletions. A later call of `compact` ends that wait.
  */
 export function hasWaited(
   writtenAt: number,

@@ -1,15 +1,19 @@
-/** Every job packs, unless merges are behind. An object that no such job takes is rewritten for that alone. */
+/**
+ * Decides which jobs pack. Normally all do, unless merges are behind or appends are fast. An unpacked object that no
+ * job takes gets a rewrite whose only purpose is packing.
+ */
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { isFirstGeneration } from '../../record/generation.ts';
 import { runBound } from '../common/job-limits.ts';
 import { groupsOf, liveBytesOf, liveRunsOf, type Plan, type PlanContext, planOf } from './plan-groups.ts';
 
-/** While appends are fast, only objects of this age are packed, and only one job's worth in each interval. */
+/** While appends are fast, only objects of at least this age are packed, by one job in each round. */
 const OVERDUE_AGE = 3_600_000;
 
 /**
- * The `plans` of the other planners, with leave to pack unless more merges are due than can run, or flushes may be
- * waiting for them. Packing by itself gets only the workers that they leave, and in the background only one.
+ * Returns the `plans` of the other planners, with permission to pack. They do not get it if more merges are due than
+ * can run, or if the store has so many runs that flushes may be waiting for merges. It adds jobs that only pack if
+ * workers would be idle, but at most one in a background round.
  */
 export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
   const { view, settings, limits, force, busy, isCall = false, packedBytes = 0, freeBytes = Infinity } = context;
@@ -23,7 +27,7 @@ export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
   const idleWorkers = Math.max(0, settings.maxConcurrentJobs - plans.length - Math.min(1, busy?.size ?? 0));
   const maxBytes = Math.min(room, freeBytes);
   const due = context.available.filter((object) => {
-    // Objects are whole pages.
+    // The size of an object is a multiple of the page size, so packing cannot shrink an object of one page.
     if (!object.awaitsPacking || object.cleanBytes <= PAGE_BYTES || object.liveBytes > maxBytes) return false;
     const age = view.now - object.committedAt;
     return isLoaded ? age >= OVERDUE_AGE : force || !isFirstGeneration(object) || age >= settings.maxFirstGenerationAge;

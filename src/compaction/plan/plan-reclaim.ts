@@ -1,4 +1,4 @@
-/** Jobs that may free space on a full disk, the most promising first. Pure. */
+/** Plans jobs that may free space on a full disk, the most promising first. Pure. */
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { JobPlan } from '../../coordinator/job.ts';
@@ -8,14 +8,17 @@ import type { PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction } from './plan-keys.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
-/** What the manifest's log takes for a run that a job writes, for one that it ends, and for the rest of a step. */
+/** The bytes that a step adds to the manifest: for each output run, for each input run, and once for the step. */
 export const LOGGED_BYTES: Readonly<Record<'output' | 'input' | 'step', number>> = {
   output: 56,
   input: 10,
   step: PAGE_BYTES,
 };
 
-/** Rewrites that are expected to fit in `roomBytes`: several small ones as one job, and then each by itself. */
+/**
+ * Plans the rewrites that are expected to fit in `roomBytes`: first one job for several objects, and then one job for
+ * each object.
+ */
 export function* planFreeingRewrites(request: PlanRequest, roomBytes: number): Sliced<JobPlan[]> {
   const { view, settings, limits = JOB_LIMITS } = request;
   const gainful = view.objects
@@ -35,12 +38,15 @@ export function* planFreeingRewrites(request: PlanRequest, roomBytes: number): S
   return groups.map((keys) => reclaiming('rewrite', keys));
 }
 
-/** Key compaction of whole streams, and then of each object by itself, which copies less of other streams. */
+/**
+ * Plans key compaction of whole streams, and then of each uncompacted object alone, which copies less of other streams.
+ */
 export function* planFreeingKeys(request: PlanRequest): Sliced<JobPlan[]> {
   const { view, limits = JOB_LIMITS } = request;
   const available = view.objects.filter(({ leased }) => !leased);
   const plans = yield* planKeyCompaction({ ...request, force: true, limits, available });
-  // The steps of a sweep read each other's outputs, so they cannot be measured beforehand.
+  // The steps of a sweep read each other's outputs, so a sweep cannot be measured before it runs. Only its new records
+  // are planned instead.
   const whole = plans.map(({ sweep, inputKeys }) => sweep?.window ?? inputKeys);
   const planned = new Set(whole.flat());
   const dirty = available.filter((object) => object.keyedParts.length > 0 && !isCompacted(object));

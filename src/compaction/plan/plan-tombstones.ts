@@ -1,4 +1,7 @@
-/** Tombstones expire in any job that rewrites them. An object that no job takes is rewritten for their sake. */
+/**
+ * Plans the expiry of tombstones. Any job that rewrites an expired tombstone may drop it. If no other job takes an
+ * object with expired tombstones, it gets a job of its own.
+ */
 import type { Sliced } from '../../base/slices.ts';
 import { isCompacted, keepsTombstones } from '../../record/generation.ts';
 import { trustedTime } from '../common/key-lag.ts';
@@ -9,7 +12,10 @@ import { type Plan, type PlanContext, planOf } from './plan-groups.ts';
 
 const EXPIRES: Needs = { compacted: true };
 
-/** A compacted object has no older record of its keys anywhere, so the job needs no other. */
+/**
+ * Plans a job for each object whose tombstones have expired. The job needs no other input, because no older record of a
+ * compacted object's keys exists anywhere.
+ */
 export function* planTombstones({ available, view, settings }: PlanContext): Sliced<Plan[]> {
   const now = trustedTime(view.now, settings);
   const due = available
@@ -23,7 +29,10 @@ export function* planTombstones({ available, view, settings }: PlanContext): Sli
     .map((object) => planOf('keyCompaction', 'expired tombstones', [object], EXPIRES));
 }
 
-/** The plans, with leave to drop expired tombstones where that is safe. A sweep finds that out step by step. */
+/**
+ * Returns the plans, with permission to drop expired tombstones where that is safe. Sweeps are left unchanged, because
+ * each of their steps works out what is safe.
+ */
 export function* expiringTombstones(plans: Plan[], view: CompactionView): Sliced<Plan[]> {
   if (plans.length === 0) return plans;
   const compacted = new Map(view.objects.filter(isCompacted).map((object) => [object.key, object]));
@@ -36,7 +45,11 @@ export function* expiringTombstones(plans: Plan[], view: CompactionView): Sliced
   });
 }
 
-/** In stores of earlier releases, 256 forced merges can have raised an uncompacted object to a compacted generation. */
+/**
+ * Finds the objects that hold a stream's records after uncompacted ones, and so must keep their tombstones. An object
+ * can be flagged as compacted and still be among them: in stores of earlier releases, 256 forced merges could raise its
+ * generation to that of a compacted object.
+ */
 function* behindDirt(view: CompactionView, objects: readonly ObjectFacts[]): Sliced<Set<ObjectFacts>> {
   const found = new Set<ObjectFacts>();
   yield* visitStreams(view, objects, (parts) => {

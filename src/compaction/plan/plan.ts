@@ -1,6 +1,4 @@
-/**
- * Decides what is to be done: pure, from a view of the objects to jobs, most urgent first. No object is in two of them.
- */
+/** Runs all planners on a view, and returns their jobs, most urgent first. No object is in two jobs. Pure. */
 import type { Sliced } from '../../base/slices.ts';
 import { isFirstGeneration } from '../../record/generation.ts';
 import { JOB_LIMITS } from '../common/job-limits.ts';
@@ -14,10 +12,10 @@ import { expiringTombstones, planTombstones } from './plan-tombstones.ts';
 import { DUMP_GRACE, graceOf, shortGrace } from '../view/grace.ts';
 import { holdsStream, type ObjectFacts } from '../view/view.ts';
 
-/** Deadlines are promises: they even take objects from a merge that has steps left. */
+/** Deadlines are guarantees to the user, so these planners may even take objects away from an unfinished merge. */
 const DEADLINE_PLANNERS: readonly Planner[] = [planKeyDeadlines, planDeadlines];
 
-/** In the order of urgency. Jobs that free space come before merges, which need space. */
+/** The planners, most urgent first. Jobs that free space come before merges, which need space. */
 const PLANNERS: readonly Planner[] = [
   ...DEADLINE_PLANNERS,
   planOverfull,
@@ -31,10 +29,11 @@ const PLANNERS: readonly Planner[] = [
   planAged,
 ];
 
-/** Every job that is due. */
+/** Returns every job that is due. */
 export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
   const { view, streamId, force = false, requestedAt = Infinity, limits = JOB_LIMITS, busy } = request;
-  // Under steady appends, a call that took on later flushes would never end.
+  // A call of `compact` leaves out objects that were flushed after it began, or it would never end under steady
+  // appends.
   const isLater = (object: ObjectFacts): boolean => isFirstGeneration(object) && object.committedAt > requestedAt;
   const isWanted = (object: ObjectFacts): boolean => streamId === undefined || holdsStream(object, streamId);
   const grace = request.keepsDumps === true ? DUMP_GRACE : graceOf(request.settings);

@@ -1,4 +1,7 @@
-/** Remembers that a look at many keyed streams found no work, so that it is not repeated until something changes. */
+/**
+ * Remembers that a check of many keyed streams found no job due, so that the check is not repeated until something
+ * changes.
+ */
 import type { StreamParts } from '../view/stream-parts.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
@@ -8,7 +11,7 @@ export class QuietKeys {
   #from = 0;
   #until = 0;
 
-  /** With exactly these objects, nothing is due from `now` up to `until`. */
+  /** Notes that, with exactly these objects, nothing is due from `now` up to `until`. */
   remember(objects: readonly ObjectFacts[], now: number, until: number): void {
     this.#parts = new WeakSet(objects.map(({ keyedParts }) => keyedParts));
     this.#objects = objects.length;

@@ -1,6 +1,7 @@
 /**
- * Reads one input object forward, window by window, with the next one under way before this one ends. Runs that are
- * larger than a window are read past it, straight into the hands of who streams them.
+ * Reads one input object from front to back in *windows*, which are ranges of bytes that each hold whole runs and are
+ * read with one request. The next window is requested before the current one is used up. Runs that are larger than a
+ * window do not come through here: `ParentReader` reads them directly.
  */
 import { assert, required } from '../../base/assert.ts';
 import { alignUp, PAGE_BYTES } from '../../base/bytes.ts';
@@ -11,7 +12,7 @@ import { partition } from '../../segment/footer.ts';
 import type { SegmentSource } from '../../segment/source.ts';
 import type { ByteRange, InputPlan, WindowsPlan } from './input-windows.ts';
 
-/** Counts what the buffers of a job hold. */
+/** Counts the bytes that a job's input buffers hold, and the job's reads. */
 export class BufferAccount {
   held = 0;
   peak = 0;
@@ -25,13 +26,16 @@ export class BufferAccount {
   }
 }
 
-/** Windows are read in whole pages, of which two may be shared with their neighbours; and one is for the rest. */
+/**
+ * A window's buffer needs three pages beyond the whole pages of its length. Reads cover whole pages, which can add one
+ * at each end, and the third is for the remainder of the length.
+ */
 const PIECE_PAGES_BYTES: number = 3 * PAGE_BYTES;
 
 /**
- * Memory of windows, shared by all inputs of a job: the pages, and how much may be on its way. All inputs that go on
- * from window to window take pieces of one size: between pieces of any size gaps remain in which nothing fits, and
- * windows then take memory beside these pages.
+ * The memory for the windows of all inputs of a job. It hands out buffers, called pieces, and limits how many windows
+ * may be read ahead. All inputs with several windows take pieces of the same size. Pieces of mixed sizes would fragment
+ * this memory, and windows would then have to be allocated outside of it.
  */
 export class WindowMemory extends PageArena {
   readonly #pieceBytes: number;
@@ -40,24 +44,29 @@ export class WindowMemory extends PageArena {
   constructor({ inputs, aheadBytes }: WindowsPlan) {
     const piece = inputs.reduce((most, input) => (input.windows.length > 1 ? Math.max(most, widest(input)) : most), 0);
     const bytes = inputs.reduce((sum, input) => sum + pieceFor(input, piece), 0);
-    // What is on its way are pieces as well, of which each has pages beyond its window.
+    // Windows that are read ahead need pieces too, each with its extra pages.
     super(bytes + aheadBytes + PIECE_PAGES_BYTES * inputs.length);
     this.#pieceBytes = piece;
     this.#free = aheadBytes;
   }
 
-  /** For any window of the input. */
+  /** Returns a piece that is large enough for any window of the input. */
   takeFor(input: InputPlan): Uint8Array {
     return this.take(pieceFor(input, this.#pieceBytes));
   }
 
-  /** What was not of the pages is freed at once: nobody reads into it any more. */
+  /**
+   * A piece that had to be allocated outside of the shared memory is freed at once, because no read uses it any more.
+   */
   override giveBack(piece: Uint8Array): void {
     if (!isInPages(piece)) releaseMemory(piece);
     super.giveBack(piece);
   }
 
-  /** Whether a window may be on its way beside those in use. */
+  /**
+   * Reserves memory to read one more window ahead, and returns whether there was enough. `arrived` ends the
+   * reservation.
+   */
   goAhead(): boolean {
     if (this.#pieceBytes > this.#free) return false;
     this.#free -= this.#pieceBytes;
@@ -73,7 +82,10 @@ function widest({ windows }: InputPlan): number {
   return windows.reduce((most, { length }) => Math.max(most, length), 0);
 }
 
-/** An input that is read at once takes what it needs, once. */
+/**
+ * Returns the size of an input's pieces. An input with a single window takes just what that window needs, and the
+ * others take the `shared` size.
+ */
 function pieceFor(input: InputPlan, shared: number): number {
   const bytes = input.windows.length > 1 ? shared : widest(input);
   return bytes - (bytes % PAGE_BYTES) + PIECE_PAGES_BYTES;
@@ -85,7 +97,10 @@ interface Window {
   readonly index: number;
   readonly position: number;
   readonly bytes: Uint8Array;
-  /** A piece of the job's windows: where the bytes lie, unless the object store has put them elsewhere. */
+  /**
+   * The piece that was taken for this window. `bytes` lies in it, unless the object store has returned a buffer of its
+   * own.
+   */
   readonly memory: Uint8Array;
 }
 
@@ -94,7 +109,7 @@ interface ComingWindow {
   readonly length: number;
   readonly bytes: Promise<Uint8Array>;
   readonly memory: Uint8Array;
-  /** It was taken from the memory that all inputs share. */
+  /** Whether the window counts against the limit on reading ahead, which all inputs share. */
   readonly ahead: boolean;
 }
 
@@ -117,7 +132,7 @@ export class InputSource implements SegmentSource {
     this.size = options.size;
   }
 
-  /** Sends for the first window; for a start together with the other inputs. */
+  /** Requests the first window, so that all inputs can start reading at the same time. */
   begin(): void {
     const [first] = this.#options.plan.windows;
     if (first !== undefined && this.#window === undefined) this.#send(0, first, false);
@@ -136,7 +151,7 @@ export class InputSource implements SegmentSource {
     return window.bytes.subarray(at, at + length);
   }
 
-  /** As `read`, if the bytes are in the window at hand. */
+  /** Returns the bytes without waiting if they are in the current window, or else `undefined`. */
   atHand(position: number, length: number): Uint8Array | undefined {
     const window = this.#window;
     const at = position - (window?.position ?? Infinity);
@@ -146,8 +161,8 @@ export class InputSource implements SegmentSource {
   }
 
   /**
-   * Everything up to `end` was used, and is not asked for again: a window that ends there makes room for the next one.
-   * The next one is then on its way while the job reads from its other inputs, all of them at once.
+   * Notes that the bytes before `end` will not be needed again. If that finishes the current window, its memory is
+   * released and the next window is requested. That read then proceeds while the job works on its other inputs.
    */
   done(end: number): void {
     const window = this.#window;
@@ -178,7 +193,7 @@ export class InputSource implements SegmentSource {
 
   async #turnTo(index: number): Promise<Window> {
     const { position, length } = required(this.#options.plan.windows[index], 'a window of the plan');
-    // This window is not needed any more: its memory is there for the next one.
+    // The current window is no longer needed, so its memory is released for the next one.
     this.#setWindow(undefined);
     if (this.#coming?.index !== index) {
       this.#dropComing();
@@ -192,7 +207,7 @@ export class InputSource implements SegmentSource {
     return window;
   }
 
-  /** Sends for the next window when this one is nearly used up, as far as there is memory for it. */
+  /** Requests the next window once half of the current one is used, if there is memory for reading ahead. */
   #lookAhead(window: Window, end: number): void {
     const { plan, memory } = this.#options;
     const next = plan.windows[window.index + 1];
@@ -202,7 +217,10 @@ export class InputSource implements SegmentSource {
     this.#send(window.index + 1, next, true);
   }
 
-  /** Reads whole pages, into memory that begins with one: what stores need to go past the page cache. */
+  /**
+   * Requests a window. It reads whole pages into page-aligned memory, which an object store needs to bypass the page
+   * cache.
+   */
   #send(index: number, { position, length }: ByteRange, ahead: boolean): void {
     const { read, account, size, plan } = this.#options;
     const from = position - (position % PAGE_BYTES);
@@ -211,13 +229,16 @@ export class InputSource implements SegmentSource {
     const bytes = read(from, to - from, memory.subarray(0, to - from)).then((pages) =>
       pages.subarray(position - from, position - from + length),
     );
-    // A job that fails meanwhile never looks at it: its failure must not end the process.
+    // If the job fails first, nobody awaits this read. Its rejection must not end the process as an unhandled one.
     bytes.catch(() => undefined);
     account.add(length);
     this.#coming = { index, length, bytes, memory, ahead };
   }
 
-  /** What was ahead is this input's own window now: others may look ahead instead. */
+  /**
+   * The window that was read ahead now takes the place of the input's current window, so another input may read ahead
+   * instead.
+   */
   #takeOver(coming: ComingWindow): void {
     if (!coming.ahead) return;
     this.#options.memory.arrived();
@@ -236,7 +257,7 @@ export class InputSource implements SegmentSource {
     if (coming === undefined) return;
     this.#forget(coming);
     const giveBack = (): void => this.#options.memory.giveBack(coming.memory);
-    // Until then the store may write to it.
+    // The memory is released only once the read has settled, because the object store may write to it until then.
     void coming.bytes.then(giveBack, giveBack);
   }
 

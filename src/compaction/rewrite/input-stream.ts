@@ -1,6 +1,7 @@
 /**
- * Reads one input object forward in a single request, whatever its size. Of its bytes only the run at hand is in
- * memory: what lies further on stays in the connection until it is asked for.
+ * Streams one input object from front to back with a single request, whatever its size. Only the pieces that the job is
+ * working on are in memory, and later bytes wait in the connection until they are needed. In this file, a stream is
+ * such a flow of bytes, not a stream of records.
  */
 import { assert, required } from '../../base/assert.ts';
 import type { SpareMemory } from '../../base/spare-memory.ts';
@@ -10,7 +11,10 @@ import type { SegmentSource } from '../../segment/source.ts';
 import { segmentCorrupt } from '../../segment/errors.ts';
 import { STREAM_READ_BYTES } from './job-memory.ts';
 
-/** Dead bytes up to here are read and let go; beyond, another request costs less than the time they take. */
+/**
+ * A gap of up to this many unneeded bytes is read and discarded. For a larger gap, a new request costs less than the
+ * time to read it.
+ */
 const SKIP_BYTES_MAX: number = 8 * MIB;
 
 export interface InputStreamOptions {
@@ -19,19 +23,19 @@ export interface InputStreamOptions {
   /** One past the last byte that is needed. */
   readonly end: number;
   readonly stream: StreamRead;
-  /** Memory of pieces, shared by all streams of a job. */
+  /** The pool of buffers for pieces, which all inputs of a job share. */
   readonly spare: SpareMemory;
 }
 
 export class InputStream implements SegmentSource {
   readonly size: number;
   readonly #options: InputStreamOptions;
-  /** Two, for the piece that is looked at and the next one. */
+  /** Two buffers: one for the piece that the caller is using, and one for the next. */
   readonly #memory: Uint8Array[];
   #pieces: AsyncGenerator<Uint8Array, void, void> | undefined;
-  /** The first piece, sent for before it is needed. */
+  /** The first piece, if `begin` has requested it before it was needed. */
   #first: Promise<IteratorResult<Uint8Array, void>> | undefined;
-  /** What came and was not asked for yet, and where it lies in the object. */
+  /** The bytes that have arrived but were not asked for yet, and their position in the object. */
   #rest: Uint8Array = new Uint8Array(0);
   #at = 0;
   #busy = false;
@@ -43,11 +47,11 @@ export class InputStream implements SegmentSource {
     this.size = options.size;
   }
 
-  /** Sends the request, so that many inputs begin at once. */
+  /** Sends the request without waiting for it, so that many inputs can start at the same time. */
   begin(position: number): void {
     this.#open(position);
     this.#first = this.#pieces?.next();
-    // It is noticed by whoever reads.
+    // The next `read` reports this error.
     this.#first?.catch(() => undefined);
   }
 
@@ -66,7 +70,7 @@ export class InputStream implements SegmentSource {
     }
   }
 
-  /** Ends the request, wherever it is. What was read is not valid any more. */
+  /** Ends the request, even if it is unfinished. The bytes that `read` has returned become invalid. */
   close(): void {
     this.#end();
     for (const piece of this.#memory.splice(0)) this.#options.spare.recycle(piece);
@@ -87,7 +91,7 @@ export class InputStream implements SegmentSource {
     this.#at = position;
   }
 
-  /** Lets the connection see the end, so that it is used again. */
+  /** Reads the end of the response, so that the connection can be reused. */
   #finish(): void {
     void this.#pieces?.next().catch(() => undefined);
     this.#pieces = undefined;

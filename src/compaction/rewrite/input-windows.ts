@@ -1,14 +1,16 @@
 /**
- * Which bytes of its inputs a job in a directory reads at once; on S3 inputs are streams (`job-memory.ts`). Pure: the
- * executor follows it. Large reads are the faster ones, so windows are as large as the memory of a job allows; small
- * inputs are read whole. A window ends where a run ends: nothing is carried from one to the next.
+ * Plans the *windows* of a job's inputs: the ranges of bytes that the executor reads with one request each. Pure. Jobs
+ * in a directory always read this way, while jobs on S3 usually stream their inputs (`job-memory.ts`).
+ *
+ * Large reads are faster, so windows are as large as the job's memory allows, and small inputs are read whole. A window
+ * ends where a run ends, so no run spans two windows.
  */
 import { KIB } from '../../limits/limits.ts';
 import type { LayoutOutputs } from './layout.ts';
 
-/** A smaller gap of dead bytes is cheaper to read than to skip. */
+/** A gap of dead bytes up to this size is cheaper to read than to skip. */
 const GAP_BYTES: number = 64 * KIB;
-/** Windows on their way beside those in use, for each that is in use. */
+/** The number of windows that may be read ahead, for each window that is in use. */
 const AHEAD_SHARE = 1 / 4;
 
 export interface ByteRange {
@@ -16,7 +18,7 @@ export interface ByteRange {
   readonly length: number;
 }
 
-/** An input and its runs that will be read, by position. */
+/** An input's size, and the ranges of its runs that will be read, sorted by position. */
 export interface WindowedInput {
   readonly bytes: number;
   readonly live: readonly ByteRange[];
@@ -24,22 +26,22 @@ export interface WindowedInput {
 
 /** How one input is read. */
 export interface InputPlan {
-  /** Ascending and disjoint; each run of at most `windowBytes` lies in one of them. */
+  /** The windows are sorted and do not overlap. Each run of at most `windowBytes` lies within one of them. */
   readonly windows: readonly ByteRange[];
-  /** Larger runs are read past the windows. */
+  /** The most bytes in a window. Larger runs lie in no window, and are read with requests of their own. */
   readonly windowBytes: number;
-  /** The first window is the whole object, with its tail. */
+  /** Whether the only window is the whole object, including its footer. */
   readonly whole: boolean;
 }
 
 export interface WindowsPlan {
-  /** In the order of the inputs. */
+  /** One plan for each input, in the order of the inputs. */
   readonly inputs: readonly InputPlan[];
-  /** Bytes of windows that may be on their way beside those in use. */
+  /** The memory for windows that are read ahead, in addition to those in use. */
   readonly aheadBytes: number;
 }
 
-/** By input, the ranges of all runs that are read, by position. */
+/** Returns the ranges of all runs that the job reads, by the key of their input and sorted by position. */
 export function liveRanges({ outputs }: LayoutOutputs): Map<string, ByteRange[]> {
   const live = new Map<string, ByteRange[]>();
   for (const { runs } of outputs) {
@@ -53,7 +55,7 @@ export function liveRanges({ outputs }: LayoutOutputs): Map<string, ByteRange[]>
   return live;
 }
 
-/** Shares `budget` out: what an input smaller than its share leaves goes to the others. */
+/** Divides the memory `budget` among the inputs. If an input is smaller than its share, the others get the rest. */
 export function planWindows(inputs: readonly WindowedInput[], budget: number): WindowsPlan {
   const ahead = Math.max(1, inputs.length * AHEAD_SHARE);
   const aheadBytes = Math.floor((budget * ahead) / (inputs.length + ahead));
@@ -72,7 +74,7 @@ export function planWindows(inputs: readonly WindowedInput[], budget: number): W
 
 function planInput({ bytes, live }: WindowedInput, windowBytes: number, firstBytes: number): InputPlan {
   const liveBytes = live.reduce((sum, { length }) => sum + length, 0);
-  // Not for the little that lives in an object: what is dead takes time, and rates are of what is read.
+  // A mostly dead object is not read whole, because reading dead bytes takes time and counts against `bytesPerSecond`.
   const dense = bytes - liveBytes <= GAP_BYTES || liveBytes * 2 >= bytes;
   if (bytes <= windowBytes && dense) {
     return { windows: [{ position: 0, length: bytes }], windowBytes, whole: true };
@@ -93,8 +95,9 @@ function sharesOf(sizes: readonly number[], budget: number): number[] {
 }
 
 /**
- * Inputs go through the streams side by side, and windows of one size would all end at the same moment: so the first
- * ones differ in size.
+ * Splits an input's runs into windows. The job advances through all inputs at a similar pace, so windows of equal size
+ * would all run out at the same moment. To stagger the reads, each input's first window has a different limit,
+ * `firstBytes`.
  */
 function splitIntoWindows(live: readonly ByteRange[], windowBytes: number, firstBytes: number): ByteRange[] {
   const windows: ByteRange[] = [];

@@ -1,11 +1,23 @@
 /**
- * How a job uses its memory, and in which order it writes its outputs. Pure: the executor follows it, and the
- * simulation counts requests by it.
+ * Plans how a job divides its memory, how it reads its inputs, and in which order it writes its outputs. Pure. The
+ * executor follows the plan, and the simulation in `bench/sim` counts requests by it.
  *
- * Where a request costs nothing, in a directory, inputs are read in windows and all outputs are written at once. Where
- * it does, inputs are streams, one request each; and what is dear are parts: so outputs are written in waves, few at a
- * time, each whole in memory where it fits. Inputs are read once for each wave. Many small runs are read in windows
- * there too, if the streams do not fit or each run would take a request for its keys.
+ * An input is read in one of three ways: in *windows*, which are large ranges that hold many runs; *streamed*, with one
+ * request for the whole input; or with requests for each run. Runs whose keys or tracking are needed are *read ahead*
+ * once for those, and then again to be copied.
+ *
+ * In a directory, requests cost nothing, so inputs are read in windows and all outputs are written at once. S3 charges
+ * for each request, above all for each uploaded part, and an upload needs a buffer of at least 5 MiB. So there a job
+ * writes a few outputs at a time, in *waves*, and buffers each output whole if it can. It streams the inputs again for
+ * each wave, which is cheaper than uploading in small parts. For many small runs it may use windows there too, if
+ * streaming does not fit or reading ahead would take a request for each run. `planJob` prices the possible plans, and
+ * takes the cheapest that fits.
+ *
+ * Rejected designs:
+ * - Keeping all outputs open, and reading the inputs in the small ranges that then fit, doubles the cost.
+ * - A fixed rule, which fills each wave with whole outputs and reads in the first way that fits, costs the same in
+ *   `npm run bench -- sim`. But where streams with tracking alternate between classes, it costs up to eleven times as
+ *   much, and its code is hardly shorter.
  */
 import { required } from '../../base/assert.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
@@ -18,43 +30,65 @@ import type { LayoutOutput, LayoutOutputs, LayoutParent, LayoutRun } from './lay
 import { inputsAtOnce, openAtOnce } from './schedule.ts';
 import { cleanBytesOf } from '../common/sizes.ts';
 
-/** One request of a run that is larger than its input's window; twice as much is in memory. */
+/**
+ * The size of each request for a run that is larger than its input's window. Two such reads are in memory at a time.
+ */
 export const RUN_READ_BYTES: number = 4 * MIB;
-/** One piece of a stream; two are in memory. */
+/** The size of the pieces in which a streamed input is read. Two are in memory at a time. */
 export const STREAM_READ_BYTES: number = 128 * KIB;
-/** With what its connection holds. */
+/** The memory of a streamed input: its two pieces, and what its connection buffers. */
 const STREAM_BYTES: number = 3 * STREAM_READ_BYTES;
 /**
- * Of each read of a socket Node copies what is body, and leaves the read to the collector. That much is in the rest for
- * the streams of a usual job; of more streams each has more on its way, measured with 32.
+ * Node copies the body out of each read from a socket, and leaves the original to the garbage collector. `REST_BYTES`
+ * covers that waste for this many streamed inputs. Each further one needs `MORE_STREAM_BYTES`, as measured with 32
+ * inputs.
  */
 const USUAL_STREAMS = 16;
 const MORE_STREAM_BYTES: number = 2 * STREAM_READ_BYTES;
-/** Two buffers of segment output for each output that is open, and the same where the writer holds what it is given. */
+/**
+ * The two buffers of the segment writer for each open output. `HELD_OUTPUT_BYTES` applies instead if the object store's
+ * writer buffers the data itself, as on S3.
+ */
 const OUTPUT_BYTES: number = 2 * MIB;
 const HELD_OUTPUT_BYTES: number = 256 * KIB;
-/** Runs that are read for their keys or tracking, before they are read in their turn: two reads. */
+/** The size of each request for a run that is read ahead. Two such reads are in memory at a time. */
 export const AHEAD_READ_BYTES: number = MIB;
-/** Chunks in the making, the heap, and memory given back and not collected yet: measured as growth of the process. */
+/**
+ * The memory for chunks that are being built, the heap, and buffers that await garbage collection. It was measured as
+ * the growth of the process.
+ */
 const REST_BYTES: number = 24 * MIB;
 /**
- * What an input run takes beside that, in the thread of the store and in that of the job, measured as well. Windows
- * give way to it: where runs are many they are small, and what is read at once has thousands of them all the same.
+ * The additional memory for each input run, on the store's thread and the job's together, which was measured too. It is
+ * taken from the windows. That does little harm, because many runs are small runs, so even a smaller window holds
+ * thousands of them.
  */
 const RUN_BYTES = 384;
-/** A job that a memory budget gives less takes the small index of keys, and reads large runs in smaller requests. */
+/**
+ * A job with less memory than this uses the smaller index of keys, and reads large runs in smaller requests. Only a
+ * memory budget gives a job so little.
+ */
 export const ROOMY_JOB_BYTES: number = 48 * MIB;
 const WINDOWS_BYTES_MIN: number = 4 * MIB;
-/** Where requests cost, windows get this much, and are considered from so many runs on. */
+/**
+ * Where requests cost money, windows get this much memory in total. They are considered only for a job with at least
+ * `HELD_WINDOWS_RUNS_MIN` input runs.
+ */
 const HELD_WINDOWS_BYTES: number = 8 * MIB;
 const HELD_WINDOWS_RUNS_MIN = 1024;
-/** Of each window beyond its runs, in use and on its way. */
+/**
+ * The extra pages that each input needs for alignment: three for its current window, and three for the one that is read
+ * ahead.
+ */
 const WINDOW_PAGES_BYTES: number = 6 * PAGE_BYTES;
-/** By list prices a PUT costs what 12.5 GETs cost, and a MiB more to read, in a worker's time, a fourteenth of one. */
+/**
+ * The costs of a PUT and of reading one byte, in GETs. By list prices, a PUT costs 12.5 GETs, and the worker's time to
+ * read a MiB costs a fourteenth of a GET.
+ */
 const PUT_WEIGHT = 12.5;
 const READ_WEIGHT: number = 1 / 14 / MIB;
 
-/** Connections of one job, beside those that send parts. */
+/** The most inputs that a job streams at once. Each takes a connection, in addition to those that upload. */
 const STREAMS_MAX = 100;
 
 interface CommittedInput {
@@ -65,50 +99,55 @@ interface CommittedInput {
 /** An input that is read, and how. */
 export interface PlannedInput<Input> {
   readonly input: Input;
-  /** Its runs that are read, by position. */
+  /** The ranges of its runs that are read, sorted by position. */
   readonly live: readonly ByteRange[];
-  /** Its windows; without them it is a stream, or read run by run. */
+  /** The input's windows. Without them, it is streamed or read run by run. */
   readonly plan: InputPlan | undefined;
 }
 
 /** Outputs that are written side by side, in one pass over the inputs that they need. */
 export interface Wave<Input> {
-  /** Numbers of outputs of the layout. */
+  /** The indexes of these outputs in the layout. */
   readonly outputs: readonly number[];
   readonly inputs: readonly PlannedInput<Input>[];
-  /** Of all memory of the job; the largest single chunk comes on top. */
+  /** All the memory that the job uses during this wave, apart from its largest single chunk. */
   readonly heldBytes: number;
   readonly reading: 'windows' | 'streams' | 'runs';
-  /** All inputs are needed at once: their first requests are sent together. */
+  /** Whether all inputs are needed at the same time, so that their first requests are sent together. */
   readonly together: boolean;
   readonly windows: WindowsPlan | undefined;
-  /** Where requests cost: the runs that are read for their keys or tracking before their turn. */
+  /** The number of runs that are read ahead. It is counted only where requests cost money. */
   readonly aheadRuns: number;
   /** The largest index of keys that there is memory for. */
   readonly keyIndex: KeyIndexLimits;
-  /** What the writer of each output may hold; `undefined` where writers hold nothing. */
+  /**
+   * The bytes that the object store's writer may buffer for each output, or `undefined` if its writers do not buffer.
+   */
   readonly writerBytes: readonly (number | undefined)[];
-  /** What each output is expected to have. It has more where chunks were compressed that are not any more. */
+  /** The expected size of each output. An output can be larger if its stream's compression has been turned off. */
   readonly outputBytes: readonly number[];
 }
 
-/** Outputs that are written in one wave. */
+/** Outputs that must be written in the same wave. */
 interface Group {
   readonly outputs: number[];
-  /** Of the largest output. */
+  /** The expected size of the largest output. */
   readonly bytes: number;
-  /** At once: an output is finished before the next one begins, unless streams go back and forth between them. */
+  /**
+   * The most outputs that are open at once. That is more than one only if the job alternates between outputs as it goes
+   * through the runs.
+   */
   readonly open: number;
   readonly wanted: number;
 }
 
-/** What the store of a job says about itself. */
+/** What the object store can do: how much its writers buffer, and whether it can stream an object. */
 export interface StoreMemory {
   readonly writerMemory?: WriterMemory | undefined;
   readonly stream?: unknown;
 }
 
-/** Inputs of which the layout takes nothing are not read, and are left out. */
+/** Returns the job's waves. They leave out the inputs from which the layout takes nothing. */
 export function planJob<Input extends CommittedInput>(
   layout: LayoutOutputs,
   inputs: readonly Input[],
@@ -120,7 +159,8 @@ export function planJob<Input extends CommittedInput>(
   if (writerMemory === undefined) return [windowedWave(layout, inputs, memoryBytes)];
   const readings: HeldPlan['reading'][] = stream === undefined ? ['runs'] : ['streams', 'runs'];
   if (countParents(layout.outputs) >= HELD_WINDOWS_RUNS_MIN) readings.push('windows');
-  // All runs of a stream are read together: for their keys, and since its outputs are written one after the other.
+  // Outputs that hold the same stream go into one wave, because the stream's keys are compared across all its runs.
+  // That takes little memory, since those outputs are written one after another.
   const groups = groupsOf(layout, () => true);
   let best: Wave<Input>[] | undefined;
   let least = Infinity;
@@ -146,8 +186,8 @@ export function planJob<Input extends CommittedInput>(
 }
 
 /**
- * Where no plan stays within the memory: as little at once as there can be. Only runs whose keys are compared have to
- * be in one wave, and writers take what they cannot do without.
+ * Returns the plan that needs the least memory, with which a job runs rather than fail if no plan fits. Outputs share a
+ * wave only if their keys are compared together, and writers get their minimum even beyond the limit.
  */
 function leastWaves<Input extends CommittedInput>(
   layout: LayoutOutputs,
@@ -191,7 +231,10 @@ function windowedWave<Input extends CommittedInput>(
   };
 }
 
-/** What is left of a job's memory for windows beside keys and runs; the largest single chunk comes on top. */
+/**
+ * Returns the memory that is left for windows. `others` is what the keys and the input runs take. The job's largest
+ * single chunk is not included in `memoryBytes`.
+ */
 export function windowsBytesOf(memoryBytes: number, outputs: number, others: number): number {
   const taken = 2 * RUN_READ_BYTES + OUTPUT_BYTES * outputs + REST_BYTES + others;
   return Math.max(WINDOWS_BYTES_MIN, memoryBytes - taken);
@@ -201,13 +244,16 @@ interface HeldPlan {
   readonly reading: Wave<unknown>['reading'];
   readonly keyIndex: KeyIndexLimits;
   readonly memoryBytes: number;
-  /** What a writer needs. */
+  /** The smallest buffer that a writer of the object store works with. */
   readonly least: number;
-  /** Whether writers get that also where it is not there. */
+  /** Whether each writer gets `least` even if that exceeds `memoryBytes`. */
   readonly exceeds?: boolean;
 }
 
-/** `undefined` where the memory is too small for these outputs at once. */
+/**
+ * Plans a wave for an object store whose writers buffer. Returns `undefined` if these outputs together need too much
+ * memory or too many connections.
+ */
 function heldWave<Input extends CommittedInput>(
   layout: LayoutOutputs,
   inputs: readonly Input[],
@@ -250,7 +296,10 @@ function heldWave<Input extends CommittedInput>(
   };
 }
 
-/** For each group, what each of its writers may hold: whole outputs where they fit, the smallest ones first. */
+/**
+ * Returns, for each group, the bytes that each of its writers may buffer. Writers get room for a whole output as far as
+ * the budget allows, starting with the smallest.
+ */
 function shareWriters(groups: readonly Group[], budget: number, least: number): number[] | undefined {
   const shares = groups.map(() => 0);
   let rest = budget;
@@ -266,11 +315,11 @@ function shareWriters(groups: readonly Group[], budget: number, least: number): 
   return shares;
 }
 
-/** PUTs, GETs and the time of reading, in GETs. */
+/** Returns the cost of a wave's PUTs, GETs and reading time, expressed in GETs. */
 function costOf<Input extends CommittedInput>(wave: Wave<Input>, single: number): number {
   const { inputs, outputs, writerBytes, outputBytes } = wave;
   let cost = readRequests(wave) + inputs.reduce((sum, { live }) => sum + spanOf(live), 0) * READ_WEIGHT;
-  // In windows, reading ahead costs at most another pass.
+  // With windows, reading ahead costs at most as many requests as one more pass over the inputs.
   cost += wave.reading === 'windows' ? Math.min(wave.aheadRuns, readRequests(wave)) : wave.aheadRuns;
   for (const index of outputs.keys()) {
     const bytes = outputBytes[index] ?? 0;
@@ -280,7 +329,7 @@ function costOf<Input extends CommittedInput>(wave: Wave<Input>, single: number)
   return cost;
 }
 
-/** GETs of a wave, tails of inputs and what is read for keys and tracking left out. */
+/** Counts the GETs of a wave, without those for reading ahead and for checking each input's footer checksum. */
 export function readRequests<Input extends CommittedInput>({ reading, inputs }: Wave<Input>): number {
   if (reading === 'streams') return inputs.length;
   let gets = 0;
@@ -291,14 +340,14 @@ export function readRequests<Input extends CommittedInput>({ reading, inputs }: 
   return gets;
 }
 
-/** From the first live byte to the last: what a stream of it passes. */
+/** Returns the bytes from the first live byte to the last, all of which are read if the input is streamed. */
 export function spanOf(live: readonly ByteRange[]): number {
   const [first] = live;
   const last = live.at(-1);
   return first === undefined || last === undefined ? 0 : last.position + last.length - first.position;
 }
 
-/** Into so many waves of about the same size. */
+/** Divides the groups into `count` waves that need about the same memory. */
 function shareGroups(groups: readonly Group[], count: number): Group[][] {
   const waves = Array.from({ length: count }, () => ({ groups: [] as Group[], wanted: 0 }));
   for (const group of [...groups].sort((left, right) => right.wanted - left.wanted)) {
@@ -309,7 +358,7 @@ function shareGroups(groups: readonly Group[], count: number): Group[][] {
   return waves.map((wave) => wave.groups);
 }
 
-/** Outputs with runs of one stream that are `joined` are in one group. */
+/** Groups the outputs. Two outputs are in one group if both have runs of the same stream for which `joined` is true. */
 function groupsOf({ outputs }: LayoutOutputs, joined: (run: LayoutRun) => boolean): Group[] {
   const groups: Set<number>[] = [];
   const byStream = new Map<number, Set<number>>();
@@ -337,8 +386,9 @@ function groupsOf({ outputs }: LayoutOutputs, joined: (run: LayoutRun) => boolea
 }
 
 /**
- * With a chunk for each one of the inputs, and no byte less: merges join chunks, and leave out what is dead. No bound:
- * small chunks are compressed or not by what the stream says now, and large ones of earlier releases are divided.
+ * Estimates an output's size, assuming that all bytes and chunks of its parents are kept. It is usually smaller,
+ * because jobs join chunks and drop dead records. It can be larger, because small chunks get the stream's current
+ * compression, which may be none, and the oversized chunks of earlier releases are split.
  */
 function expectedBytes(runs: readonly LayoutRun[]): number {
   let bytes = 0;

@@ -1,32 +1,39 @@
 /**
- * The latest record of each key, in a fixed amount of memory. It holds the keys of a range of hashes; when it is full
- * it gives up the upper half of that range, to a spill or to another pass over the records. Keys are compared byte by
- * byte: two keys with one hash stay two keys. Only a long key is represented by its SHA-256 instead of itself.
+ * A hash table of fixed size that finds the latest record of each key. Records are identified by their *ordinal*, which
+ * is their number among the stream's records in the job.
+ *
+ * The table holds the keys of a range of hashes. When it is full, it gives up the upper half of that range. Those keys
+ * go to a temporary file, the *spill*, or are handled in another pass over the records.
+ *
+ * Keys are compared byte by byte, because comparing only their hashes would let a collision drop a live record. Only a
+ * long key is represented by its SHA-256.
  */
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { bytesEqual } from '../../base/bytes.ts';
 
 export interface KeyIndexLimits {
-  /** Keys held at once: a power of two. */
+  /** The most keys that the index holds. It must be a power of two. */
   readonly keys: number;
-  /** Bytes of keys held at once. */
+  /** The most bytes of keys that the index holds. */
   readonly bytes: number;
 }
 
-/** As large as memory allows: a smaller index spills more. */
+/** The two sizes of the index. A job takes the larger if its memory allows, because a smaller index spills more. */
 export const KEY_INDEXES: readonly [KeyIndexLimits, KeyIndexLimits] = [
   { keys: 2 ** 18, bytes: 8 * 1024 * 1024 },
   { keys: 2 ** 16, bytes: 2 * 1024 * 1024 },
 ];
 const BYTES_PER_KEY = 28;
 
-/** Two slots for each key, what is known of it, and the keys themselves. */
+/**
+ * Returns the memory of an index: two slots of the table and the fields of an entry for each key, and the keys' bytes.
+ */
 export function keyIndexBytes({ keys, bytes }: KeyIndexLimits): number {
   return keys * BYTES_PER_KEY + bytes;
 }
 
-/** Longer keys are held as digests: 32 bytes instead of up to 64 KiB. */
+/** A key that is longer than this is held as its SHA-256 digest, which takes 32 bytes instead of up to 64 KiB. */
 export const VERBATIM_BYTES_MAX = 64;
 /** One past the largest 32-bit hash. */
 export const HASHES_END: number = 2 ** 32;
@@ -34,7 +41,10 @@ const EMPTY = 0;
 
 export type KeyHash = (key: Uint8Array) => number;
 
-/** Takes what the index gives up: of each key the records in their order, from the latest that the index held. */
+/**
+ * Receives the keys that the index gives up. For each key, it first gets the latest record that the index held, if any,
+ * and then all later records in order.
+ */
 export interface KeySink {
   /** `held` is the key or its digest, valid during the call; `keyBytes` is the length of the key itself. */
   add(hash: number, held: Uint8Array, keyBytes: number, ordinal: number): void;
@@ -43,12 +53,15 @@ export interface KeySink {
 export class KeyIndex {
   readonly limits: KeyIndexLimits;
   readonly #hash: KeyHash;
-  /** Entry number plus one, by hash; twice as many as entries. */
+  /**
+   * The hash table. Each slot holds an entry's number plus one, or 0 if it is empty. There are twice as many slots as
+   * entries.
+   */
   readonly #slots: Uint32Array;
   readonly #hashes: Uint32Array;
   readonly #ordinals: Float64Array;
   readonly #keyAt: Uint32Array;
-  /** Of the key itself, also where its digest is held. */
+  /** The length of each entry's key, even if the index holds only the key's digest. */
   readonly #keyBytes: Uint32Array;
   readonly #arena: Uint8Array;
   #entries = 0;
@@ -57,7 +70,7 @@ export class KeyIndex {
   #to: number = HASHES_END;
   #overflow: KeySink | undefined;
 
-  /** `hash` yields unsigned 32-bit integers. */
+  /** `hash` must return unsigned 32-bit integers. */
   constructor(hash: KeyHash, limits: KeyIndexLimits = KEY_INDEXES[0]) {
     assert(Number.isInteger(Math.log2(limits.keys)), 'slots are found by masking');
     this.limits = limits;
@@ -78,14 +91,15 @@ export class KeyIndex {
     this.#clear();
   }
 
-  /** Where the next pass begins; `HASHES_END` when all keys have had theirs. */
+  /** The hash at which the next pass must begin, or `HASHES_END` if this pass covers all remaining hashes. */
   get end(): number {
     return this.#to;
   }
 
   /**
-   * Notes that record `ordinal` has this key. Returns the ordinal of the record before it; -1 when there is none, or
-   * when the key's turn is in another pass; `undefined` when there is no room for it in any pass.
+   * Notes that the record `ordinal` has this key, and returns the ordinal of the key's previous record. It returns -1
+   * if there is none, or if the key belongs to another pass. It returns `undefined` if the key does not fit even though
+   * the pass covers only its hash.
    */
   put(key: Uint8Array, ordinal: number): number | undefined {
     const hash = this.#hash(key);
@@ -93,7 +107,7 @@ export class KeyIndex {
     return this.putHeld(hash, key.length <= VERBATIM_BYTES_MAX ? key : digestOf(key), key.length, ordinal);
   }
 
-  /** As `put`, for a key as a `KeySink` got it. */
+  /** Does what `put` does, for a key that is already hashed and is in the form that a `KeySink` receives. */
   putHeld(hash: number, held: Uint8Array, keyBytes: number, ordinal: number): number | undefined {
     if (hash >= this.#to) this.#overflow?.add(hash, held, keyBytes, ordinal);
     if (hash < this.#from || hash >= this.#to) return -1;
@@ -111,7 +125,7 @@ export class KeyIndex {
     return -1;
   }
 
-  /** The slot of the key, or the empty one where it belongs. */
+  /** Returns the key's slot, or the empty slot where it belongs. */
   #find(hash: number, held: Uint8Array, keyBytes: number): number {
     const mask = this.#slots.length - 1;
     let slot = hash & mask;
@@ -138,7 +152,7 @@ export class KeyIndex {
     this.#filled += held.length;
   }
 
-  /** Gives up the upper half of the hashes. False when a single hash is left. */
+  /** Gives up the upper half of the range of hashes. Returns false if the range has only one hash left. */
   #halve(): boolean {
     if (this.#to - this.#from <= 1) return false;
     this.#to = this.#from + Math.ceil((this.#to - this.#from) / 2);
@@ -148,7 +162,10 @@ export class KeyIndex {
     return true;
   }
 
-  /** Entries move to the front in their order: none is overwritten before it has moved. */
+  /**
+   * Reinserts an entry after the range was halved, or gives it up. Entries move towards the front in ascending order,
+   * so none is overwritten before it has moved.
+   */
   #move(entry: number): void {
     const hash = this.#hashes[entry] as number;
     const ordinal = this.#ordinals[entry] as number;
@@ -166,7 +183,7 @@ export class KeyIndex {
   }
 
   #clear(): void {
-    // Emptying what was used is cheaper than emptying all of it for a stream of few keys.
+    // If the index holds few keys, emptying just their slots is cheaper than filling the whole table.
     if (this.#entries * 8 < this.#slots.length) {
       for (let entry = 0; entry < this.#entries; entry += 1) this.#emptySlotOf(entry);
     } else {
@@ -184,7 +201,7 @@ export class KeyIndex {
   }
 }
 
-/** Of the key or its digest. */
+/** Returns the bytes that the index holds for a key of this length: the key itself, or its digest. */
 export function heldBytes(keyBytes: number): number {
   return keyBytes <= VERBATIM_BYTES_MAX ? keyBytes : 32;
 }

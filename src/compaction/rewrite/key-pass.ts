@@ -1,4 +1,7 @@
-/** Walks over the keys of a stream's input runs, as often as the selection of the latest records asks for it. */
+/**
+ * Reads the keys of a stream's parents for `selectLatest`, which decides which records stay and may need several passes
+ * over them. A record's *ordinal* is its number among the records of those parents.
+ */
 import { viewOf } from '../../base/bytes.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
@@ -14,31 +17,33 @@ import type { RewriteJob } from './rewrite-job.ts';
 import { corruptIn, framesOf, type Selection } from './run-rewriter.ts';
 import { runName } from '../common/tracking-runs.ts';
 
-/** A parent with the records of it that can be read. */
+/**
+ * A parent, with the ordinal of its first record and the range of its offsets that are neither trimmed nor truncated.
+ */
 interface VisibleParent {
   readonly run: LayoutRun;
   readonly parent: LayoutParent;
   readonly ordinal: number;
   readonly from: number;
   readonly to: number;
-  /** The commit time of its object if that keeps tombstones, or else `Infinity`. */
+  /** The commit time of the parent's object if that is compacted and holds tombstones, or else `Infinity`. */
   readonly compactedAt: number;
 }
 
-/** With the ordinal of the first record in its chunk, and its own offset. */
+/** Receives a record, the ordinal of the first record in its chunk, and the record's offset. */
 type Visit = (record: KeyedRecord, chunkOrdinal: number, offset: number) => void;
 
 export type StreamSelectionOptions = Pick<KeySelectionOptions, 'index' | 'spill' | 'now' | 'tombstoneRetention'> &
   Pick<RewriteJob, 'compactedAt'>;
 
 export interface StreamSelection extends Selection {
-  /** Runs that keep a tombstone for a later job. */
+  /** The output runs that still hold a tombstone, which a later job must drop. */
   readonly withTombstones: ReadonlySet<LayoutRun>;
   /** The offset of the last tombstone that has expired. */
   readonly lastExpired: number | undefined;
 }
 
-/** `runs` are the stream's runs in the job whose keys are compared, in order. */
+/** Decides which records of a stream stay. `runs` are the stream's output runs whose keys are compared, in order. */
 export async function selectStream(
   reader: ParentReader,
   streamId: number,
@@ -85,7 +90,10 @@ export async function selectStream(
   return { kept, withTombstones, lastExpired, datedChunks, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
 }
 
-/** Shared by all walks, each of which is done with a chunk before it awaits the next. */
+/**
+ * The buffer for decompressed chunks. All jobs on this thread can share it, because each finishes with a chunk before
+ * it awaits anything.
+ */
 let bodyMemory: Uint8Array | undefined;
 
 async function walkParent(reader: ParentReader, streamId: number, visible: VisibleParent, visit: Visit): Promise<void> {

@@ -1,51 +1,56 @@
 /**
- * Decides which records of a stream key compaction keeps: of each key the latest, and every record without a key. One
- * pass over the records spills what the index has no room for; without a spill it takes as many as the index needs.
- * One more pass lets old tombstones go.
+ * Decides which records of a stream key compaction keeps: the latest of each key, and every record without a key.
+ *
+ * One pass over the records puts their keys into an index. Keys that do not fit go to a temporary file, the *spill*,
+ * and are read back from there. Without a spill, the records are read again for each range of hashes that fits the
+ * index. A last pass drops the expired tombstones.
  */
 import { assert } from '../../base/assert.ts';
 import { HASHES_END, type KeyIndex } from './key-index.ts';
 import { type KeySpill, partitionEnd } from './key-spill.ts';
 
-/** A record with a key, as one pass sees it. Filled anew for each record. */
+/** A record with a key. A pass reuses the same object for all records. */
 export interface KeyedRecord {
-  /** Counts all records of the stream's runs in the job, visible or not. */
+  /** The record's number among all records of the stream's runs in the job, including trimmed and truncated ones. */
   readonly ordinal: number;
   readonly key: Uint8Array;
   readonly isTombstone: boolean;
   readonly timestamp: number;
-  /** A time by which an earlier job had dropped the older records of its key; `Infinity` if none is known. */
+  /**
+   * A time by which an earlier job had dropped the older records of this key, or `Infinity` if none is known. A
+   * tombstone's retention counts from then.
+   */
   readonly compactedAt: number;
 }
 
-/** Visits the readable records with keys, in the order of offsets. Called once for each pass. */
+/** Makes one pass: visits the readable records that have keys, in the order of offsets. */
 export type KeyedPass = (visit: (record: KeyedRecord) => void) => Promise<void>;
 
 export interface KeySelectionOptions {
   readonly index: KeyIndex;
-  /** Empty; closed by the selection. */
+  /** The spill must be empty, and `selectLatest` closes it. */
   readonly spill?: KeySpill | undefined;
-  /** Records of the stream's runs in the job. */
+  /** The number of records in the stream's runs in the job. */
   readonly records: number;
-  /** Of the keys up to this ordinal no older record is outside the job. */
+  /** For the records below this ordinal, no older record of their key exists outside the job. */
   readonly completeUpTo: number;
-  /** Coordinator time of the job. */
+  /** The coordinator's time when the job began. */
   readonly now: number;
   readonly tombstoneRetention: number;
   /** Called during a pass for each tombstone that is left for a later job. */
   readonly onTombstoneKept?: (record: KeyedRecord) => void;
-  /** Likewise for each that is dropped because it has expired. */
+  /** Called during a pass for each tombstone that is dropped because it has expired. */
   readonly onTombstoneExpired?: () => void;
-  /** Throws to end the selection. */
+  /** Throws if the job has been cancelled, which ends the selection. */
   readonly checkCancelled?: () => void;
 }
 
-/** One bit for each record of a stream in a job, by its ordinal: is it in the output? */
+/** Has one bit for each record of a stream in a job, by its ordinal, which says whether the record is kept. */
 export class KeptRecords {
   readonly #bits: Uint32Array;
   readonly #records: number;
 
-  /** All of them are kept at first. */
+  /** All records are kept at first. */
   constructor(records: number) {
     this.#records = records;
     this.#bits = new Uint32Array(Math.ceil(records / 32)).fill(0xffff_ffff);
@@ -71,7 +76,8 @@ export class KeptRecords {
 export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions): Promise<KeptRecords> {
   const kept = new KeptRecords(options.records);
   const { tombstones, unplaced } = await dropReplaced(pass, kept, options).finally(() => options.spill?.close());
-  // Without its older records a tombstone hides nothing; those of an unplaced key are still there.
+  // A tombstone may go only once the older records of its key are gone. If any key found no room in the index, its
+  // older records remain, so all tombstones are kept.
   if (!tombstones || unplaced) return kept;
   await pass((record) => {
     if (!record.isTombstone || !kept.isKept(record.ordinal)) return;
@@ -83,7 +89,10 @@ export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions
   return kept;
 }
 
-/** A recent timestamp keeps a tombstone too, in case the clock was behind when it was compacted. */
+/**
+ * Whether a tombstone has been compacted for `tombstoneRetention`. It also stays while its own timestamp is that
+ * recent, in case the clock was behind when it was compacted.
+ */
 function hasExpired(
   { compactedAt, timestamp }: KeyedRecord,
   { now, tombstoneRetention }: KeySelectionOptions,
@@ -101,7 +110,7 @@ async function dropReplaced(
   let tombstones = false;
   let unplaced = false;
   const replace = (before: number | undefined, ordinal: number): void => {
-    // A key for which there is no room keeps all its records: more than needed, and never wrong.
+    // A key that finds no room in the index keeps all its records, which wastes space but loses nothing.
     if (before === undefined) unplaced = true;
     else if (before >= 0) kept.drop(before);
     assert(before === undefined || before < ordinal, 'records come in the order of offsets');

@@ -1,9 +1,14 @@
 /**
- * Keys for which the index has no room, partitioned by hash in a temporary file. The file loses its name before the
- * first write, so no key outlives the process. Any failure only ends the spill: the keys are still in the inputs.
+ * The *spill* is a temporary file for the keys that do not fit the index of key compaction. The keys are partitioned by
+ * hash, and read back one partition at a time, so the inputs are read only once for their keys. The fallback reads the
+ * inputs again for each range of hashes, in a time that grows with the square of the keys.
+ *
+ * The file is unlinked before the first write, so no key outlives the process. An I/O error only closes the spill, and
+ * the job goes on with the fallback.
  *
  * A partition is a chain of blocks, of which the last stays in memory.
- * Block: checksum u64, next block u32, used bytes u32, entries. Entry: hash u32, ordinal u32, key bytes u32, held key.
+ * Block: checksum u64, next block u32, used bytes u32, entries.
+ * Entry: hash u32, the record's number in the job u32, the key's length u32, the key or, if it is long, its digest.
  */
 import { attempt } from '../../base/any-error.ts';
 import { assert, required } from '../../base/assert.ts';
@@ -18,7 +23,10 @@ const PARTITION_HASHES: number = HASHES_END / PARTITIONS;
 const BLOCK = { checksum: 0, next: 8, used: 12, entries: 16 } as const;
 const ENTRY = { hash: 0, ordinal: 4, keyBytes: 8, held: 12 } as const;
 
-/** Memory of the spill of a stream with so many records: a quarter of the index's key bytes, if it can overflow. */
+/**
+ * Returns the memory that the spill needs for a stream with this many records: a quarter of the index's bytes for keys,
+ * or none if the keys cannot overflow the index.
+ */
 export function keySpillBytes(index: KeyIndexLimits, records: number): number {
   return records * VERBATIM_BYTES_MAX > index.bytes ? PARTITIONS * blockBytesOf(index) : 0;
 }
@@ -40,7 +48,10 @@ function partitionOf(hash: number): number {
 interface Tail {
   readonly bytes: Uint8Array;
   readonly view: DataView;
-  /** Its place in the file. The first block of a partition has the partition's number. */
+  /**
+   * The number of the block in the file at which it will be written. A partition's first block has the partition's
+   * number.
+   */
   block: number;
   used: number;
 }
@@ -71,7 +82,10 @@ export class KeySpill implements KeySink {
     tail.used += ENTRY.held + held.length;
   }
 
-  /** Visits the keys in the partition of `hash` as they were added. False when some of them are lost. */
+  /**
+   * Visits the keys in the partition of `hash`, in the order in which they were added. Returns false if an error has
+   * lost some of them.
+   */
   replay(hash: number, visit: KeySink['add']): boolean {
     if (this.#closed) return false;
     const partition = partitionOf(hash);
@@ -87,7 +101,7 @@ export class KeySpill implements KeySink {
     return true;
   }
 
-  /** Frees the disk space. Idempotent, and never throws. */
+  /** Frees the disk space. It may be called repeatedly, and never throws. */
   close(): void {
     const file = this.#file;
     this.#closed = true;

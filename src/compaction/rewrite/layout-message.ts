@@ -1,6 +1,7 @@
 /**
- * A layout as it crosses threads, and as it waits for the job's end: as arrays of numbers. As objects, a job of 32,768
- * small input runs takes 8 MiB of each thread, and 6 more of the message.
+ * Converts a layout to and from arrays of numbers. In that form it is sent to the worker thread, and is kept on the
+ * store's thread until the job ends. As JavaScript objects, the layout of 32,768 small input runs would take 8 MiB on
+ * each thread, and 6 MiB more for the message.
  */
 import { assert, required } from '../../base/assert.ts';
 import type { JobOutput, JobRun } from '../../coordinator/job.ts';
@@ -20,7 +21,7 @@ import type { WrittenOutput } from './rewrite-job.ts';
 
 const KEYS: readonly LayoutRun['keys'][] = ['all', 'latest', 'complete'];
 
-/** Numbers of a run, and of a parent. */
+/** How many numbers are stored for each output run, and for each parent. */
 const COLUMNS = 9;
 const PARENT_COLUMNS = 9;
 
@@ -77,7 +78,10 @@ function serializeParent(numbers: Float64Array, at: number, parent: LayoutParent
   numbers[at + 8] = parent.tracking === true ? 1 : 0;
 }
 
-/** Runs make their parents when they are asked for them: whoever goes through a job has those of one at a time. */
+/**
+ * Restores a layout. Each run creates the objects for its parents anew whenever they are asked for, so that the
+ * executor holds only those of one run at a time.
+ */
 export function deserializeLayout(serialized: SerializedLayout): LayoutOutputs {
   return {
     outputs: serialized.outputs.map(({ generation, runs, firstRun }): LayoutOutput => {
@@ -140,7 +144,10 @@ function mapParents<T>({ runs }: SerializedLayout, run: number, make: (at: numbe
   return made;
 }
 
-/** What the job wrote as output `number` of the layout, with the parents of its runs: as it is committed. */
+/**
+ * Combines what the executor wrote for the layout's output `number` with the parents of its runs, in the form that the
+ * coordinator commits.
+ */
 export function jobOutput(serialized: SerializedLayout, number: number, written: WrittenOutput): JobOutput {
   const {
     generation: planned,

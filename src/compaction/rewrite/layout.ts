@@ -1,21 +1,22 @@
 /**
- * Where everything of a job goes: which input runs become one, in which output, with which offsets. Made by
- * `layout-planner.ts`, followed to the letter by the executor, which gets it by `layout-message.ts`.
+ * The types of a job's layout: which input runs are joined, into which output, and with which offsets.
+ * `layout-planner.ts` makes it, `layout-message.ts` carries it to the worker thread, and the executor follows it
+ * exactly.
  */
 import type { FoundRun, RunReference } from '../../coordinator/coordinator.ts';
 import type { ChunkForm } from '../../record/chunk-form.ts';
 import type { Generation } from '../../record/generation.ts';
 
-/** An input run as the executor reads it: what the coordinator says of it, or a part of that. */
+/** An input run, with those of the coordinator's fields that the executor needs. */
 export interface LayoutParent extends RunReference {
   readonly byteLength: number;
   readonly chunks: number;
   readonly records: number;
   readonly firstOffset: number;
   readonly nextOffset: number;
-  /** Records from here on were truncated. */
+  /** The run's records from this offset on were truncated. */
   readonly endOffset: number;
-  /** It holds tracking that is still needed. Default false. */
+  /** Whether the run holds tracking that is still needed. Default false. */
   readonly tracking?: boolean;
 }
 
@@ -23,68 +24,75 @@ export interface LayoutRun {
   readonly streamId: number;
   readonly firstOffset: number;
   readonly nextOffset: number;
-  /** Records below are gone, also where the run has to cover them. */
+  /** The records below this offset are trimmed and are not copied, even if the run must still cover their offsets. */
   readonly visibleFrom: number;
-  /** `zstd` only if the run is to be packed now. */
+  /** How the run's chunks are compressed. It is `zstd` only if the output is to be packed. */
   readonly compression: ChunkForm;
-  /** The tracking of its parents is all that the stream has up to here: it becomes a snapshot. */
+  /**
+   * Whether the parents hold all the tracking that the stream needs up to this run, so that it is written as one
+   * snapshot.
+   */
   readonly snapshot: boolean;
   /**
-   * `latest`: records that a later one of the job replaces are left out. `complete`: the run is also part of the
-   * stream's unbroken beginning in this job, or was in an earlier one, so that old tombstones have nothing to hide.
+   * Which records are kept. `all` compares no keys. `latest` drops each record that a later one in the job replaces.
+   * `complete` also drops expired tombstones. That is safe because this job or an earlier one has compacted the stream
+   * from its log start up to this run, so no older record of their keys is left.
    */
   readonly keys: 'all' | 'latest' | 'complete';
-  /** In the order of offsets. */
+  /** The parents, in the order of their offsets. */
   readonly parents: readonly LayoutParent[];
 }
 
 export interface LayoutOutput {
-  /** Provided that key compaction leaves no tombstone in it. */
+  /** The output's generation, assuming that no tombstone is left in it. `jobOutput` corrects that before the commit. */
   readonly generation: Generation;
-  /** By stream and offset. */
+  /** The runs, sorted by stream and offset. */
   readonly runs: readonly LayoutRun[];
 }
 
-/** What the executor follows. */
+/** The part of a layout that the executor needs. */
 export interface LayoutOutputs {
   readonly outputs: readonly LayoutOutput[];
 }
 
 export interface Layout extends LayoutOutputs {
-  /** Runs that cover nothing readable and hold no needed tracking. */
+  /** The input runs that go into no output, because they have no readable offset and no needed tracking. */
   readonly dropped: readonly RunReference[];
-  /** For a job on one stream: where the unbroken beginning ends whose keys it compacts, or 0. */
+  /** For a job on one stream, the offset up to which the stream is key-compacted without a gap after the job, or 0. */
   readonly completeTo: number;
-  /** For a job on one stream: where the records begin that it leaves alone for their `minLag`. */
+  /** For a job on one stream, the offset from which `minLag` holds its records back from key compaction. */
   readonly heldFrom: number | undefined;
 }
 
 /** The outputs of a layout as `layout-message.ts` makes them: plain data that survives `postMessage`. */
 export interface SerializedLayout {
   readonly outputs: readonly SerializedOutput[];
-  /** Of the inputs that the layout takes something of. */
+  /** The keys of the inputs that have a parent in the layout. */
   readonly objectKeys: readonly string[];
-  /** Of all runs of all outputs, one output behind the other. */
+  /** The fields of all output runs, in the order of the outputs. */
   readonly runs: Float64Array;
-  /** Of all parents of all runs, one run behind the other. */
+  /** The fields of all parents, in the order of the output runs. */
   readonly parents: Float64Array;
 }
 
 export interface SerializedOutput {
   readonly generation: Generation;
-  /** How many, and the number of the first one. */
+  /** The number of the output's runs, and the index of the first among all runs of the layout. */
   readonly runs: number;
   readonly firstRun: number;
 }
 
-/** An input run with what decides its place. */
+/** An input run, with its object's generation and the other facts that decide into which output run it goes. */
 export interface PlacedParent extends Generation {
   readonly run: FoundRun;
   readonly className: string;
   readonly keys: LayoutRun['keys'];
-  /** Parents with different numbers have a run between them that is not in the job. */
+  /** Only parents with the same number here may be joined. Between the others lies a run that is not in the job. */
   readonly stretch: number;
-  /** Set if `minLag` holds it back from key compaction. Parents of different periods are not joined. */
+  /**
+   * Set if `minLag` holds the run back from key compaction. It is the end of the time span that the run's timestamps
+   * fall into, and parents with different values are not joined.
+   */
   readonly period?: number;
 }
 
@@ -92,9 +100,9 @@ export interface PlacedParent extends Generation {
 export interface StreamParents {
   readonly streamId: number;
   readonly compression: ChunkForm;
-  /** The store's own, whose compression never changes. Default false. */
+  /** Whether this is a hidden stream, whose compression never changes. Default false. */
   readonly isHidden?: boolean;
-  /** Log start. */
+  /** The stream's log start. */
   readonly firstOffset: number;
   readonly parents: readonly PlacedParent[];
 }

@@ -1,9 +1,16 @@
 /**
- * Copies the pages of a feed's index into one run, with gaps for their dead entries. All that is dead between two live
- * entries becomes at most three gaps, however many pages it took: one from the first to the last position whose record
- * was lost, and a quiet one on either side. Runs in a pool worker.
+ * Copies the index of a feed into one output run, and replaces its dead entries by gaps. Runs on a worker thread.
  *
- * No live entry moves to a page that ends later, so a copy that is cut at the end of an old page still has it.
+ * An entry maps consecutive positions of the feed to records of one stream. A *page* is a record of the index that
+ * holds many entries, and whose offset is its last position. A *gap* is an entry for positions whose records are gone.
+ * They are *lost* if retention, a trim or a deletion removed the records, and readers are told that they missed them. A
+ * *quiet* gap stands for records that key compaction or a truncation removed, which readers skip silently.
+ *
+ * All dead positions between two live entries become at most three gaps, however many pages they took: one from the
+ * first to the last lost position, and a quiet one on either side.
+ *
+ * No live entry moves to a page that ends at a later position. So a reader that reads the new copy only up to the end
+ * of an old page still finds all live entries of that page.
  */
 import { required } from '../../base/assert.ts';
 import { alignUp, PAGE_BYTES } from '../../base/bytes.ts';
@@ -16,17 +23,20 @@ import { RecordBatch } from '../../record/record-batch.ts';
 import { chunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
 import type { FrameChunker } from '../../segment/frame-chunker.ts';
 
-/** About the entries of one run that are not gaps, numbered in their order. */
+/** Says which entries of one input run are dead. The entries are numbered in their order, not counting gaps. */
 export interface Verdicts {
-  /** A bit for each, set for a dead one. */
+  /** One bit for each entry, which is set if the entry is dead. */
   readonly dead: Uint8Array;
-  /** Likewise for those that retention, a trim or a deletion has taken whole. */
+  /** One bit for each entry, which is set if all of its positions are lost. */
   readonly lost: Uint8Array;
-  /** For a dead entry across its stream's log start, the number of its positions below that. */
+  /**
+   * For each dead entry that straddles its stream's log start, the number of its positions below the log start, which
+   * are lost.
+   */
   readonly partlyLost: Map<number, number>;
 }
 
-/** By `runName`. */
+/** The verdicts for each input run, by its `runName`. */
 export type DeadEntries = ReadonlyMap<string, Verdicts>;
 
 const FRAME_BYTES_MAX: number = alignUp(PAGE_FRAMING_BYTES + PAGE_ENTRIES_MAX * ENTRY_BYTES_MAX, PAGE_BYTES);
@@ -35,30 +45,32 @@ export class PageRewriter {
   readonly #chunker: FrameChunker;
   readonly #streamId: number;
   readonly #memory = new FrameMemory(new ArrayBuffer(FRAME_BYTES_MAX));
-  /** To be written. They end at `#deadFrom`. */
+  /** The entries that have yet to be written. They end at the position `#deadFrom`. */
   readonly #entries = new FeedEntries();
   #verdicts: Verdicts | undefined;
   #ordinal = 0;
   #timestamp = 0;
-  /** The positions from `#deadFrom` up to `#position` are dead, and have no gaps yet. */
+  /** The positions from `#deadFrom` up to `#position` are dead, and no gaps have been added for them yet. */
   #deadFrom: number;
   #position: number;
   #lost: { readonly from: number; to: number } | undefined;
 
-  /** `chunker` has begun the run. */
+  /** The caller must already have begun the output run in `chunker`. */
   constructor(chunker: FrameChunker, streamId: number) {
     this.#chunker = chunker;
     this.#streamId = streamId;
     this.#deadFrom = this.#position = chunker.nextOffset;
   }
 
-  /** The chunks of the next parent follow. It has no verdicts if all its entries live. */
+  /**
+   * Starts the next parent, whose chunks then go to `copy`. `verdicts` is `undefined` if all of its entries are live.
+   */
   begin(verdicts: Verdicts | undefined): void {
     this.#verdicts = verdicts;
     this.#ordinal = 0;
   }
 
-  /** Takes the chunks in order. Returns the number of chunks that it wrote. */
+  /** Copies the pages of a chunk, and returns the number of chunks that it wrote. Chunks must come in order. */
   async copy(chunk: StoredChunk): Promise<number> {
     const { frameBase, recordCount } = chunk.header;
     if (recordCount === 0) return 0;
@@ -82,7 +94,7 @@ export class PageRewriter {
     return this.#write();
   }
 
-  /** For `readEntries`. */
+  /** `readEntries` calls this for each entry of a page. */
   add(streamId: number, firstOffset: number, count: number, epoch: number): void {
     if (isGap(streamId)) {
       this.#pass(count, streamId === GAP ? count : 0);
@@ -99,7 +111,7 @@ export class PageRewriter {
     this.#deadFrom = this.#position += count;
   }
 
-  /** The next `count` positions are dead, and the first `lost` of them were lost. */
+  /** Notes that the next `count` positions are dead, and that the first `lost` of them are lost. */
   #pass(count: number, lost: number): void {
     if (lost > 0) (this.#lost ??= { from: this.#position, to: 0 }).to = this.#position + lost;
     this.#position += count;
@@ -111,7 +123,8 @@ export class PageRewriter {
     const from = this.#lost?.from ?? end;
     const to = this.#lost?.to ?? end;
     entries.add(QUIET_GAP, 0, from - this.#deadFrom, 0);
-    // Positions that no page covers count as lost.
+    // At the start of a page, the lost gap need not be written, because readers take positions that no page covers as
+    // lost.
     if (entries.length > 0) entries.add(GAP, 0, to - from, 0);
     entries.add(QUIET_GAP, 0, end - to, 0);
     this.#deadFrom = end;

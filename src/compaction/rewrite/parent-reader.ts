@@ -1,4 +1,10 @@
-/** Reads input runs chunk by chunk, verified, and holds what it reads against what the coordinator says of them. */
+/**
+ * Reads input runs chunk by chunk, verifies their checksums, and checks them against the coordinator's metadata.
+ *
+ * A job writes its outputs in one or more *waves*, each of which is a pass over the inputs. The wave's plan says how an
+ * input is read: in *windows*, which are large ranges that hold many runs, or *streamed* with a single request. Any
+ * other run is read with requests of its own.
+ */
 import { SpareMemory } from '../../base/spare-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
 import { objectNotFound } from '../../object/object-errors.ts';
@@ -18,7 +24,7 @@ import type { LayoutParent } from './layout.ts';
 import type { Pace } from '../common/pace.ts';
 import type { RewriteInput, RewriteJob } from './rewrite-job.ts';
 
-/** Two pieces of a stream. */
+/** The memory of a streamed input, which is two buffers. */
 const STREAM_HELD_BYTES: number = 2 * STREAM_READ_BYTES;
 
 type ChunkVisitor = (chunk: StoredChunk) => Promise<void> | undefined;
@@ -26,11 +32,16 @@ type ChunkVisitor = (chunk: StoredChunk) => Promise<void> | undefined;
 interface ChunkSource {
   readonly source: SegmentSource;
   readonly readBytes: number;
-  /** Its memory may be used again once its chunks were looked at. */
+  /**
+   * Whether the run is read into this reader's own buffers, which can be reused once its chunks have been processed.
+   */
   readonly isOwn: boolean;
 }
 
-/** Reads of one run in memory: the one whose chunks are looked at, and the next. */
+/**
+ * A run that is read with its own requests has this many buffers: one whose chunks are being processed, and one for the
+ * next read.
+ */
 const RUN_READS = 2;
 
 export class ParentReader {
@@ -39,7 +50,7 @@ export class ParentReader {
   readonly #pace: Pace;
   readonly #account: BufferAccount;
   readonly #cancelled: Int32Array;
-  /** Of a run that lies in no window and no stream. */
+  /** The size of each request for a run that is neither in a window nor streamed. */
   readonly #readBytes: number;
   readonly #runMemory: SpareMemory = new SpareMemory(RUN_READS);
   readonly #streamMemory: SpareMemory = new SpareMemory(Infinity);
@@ -48,7 +59,7 @@ export class ParentReader {
   readonly #streams: Map<string, InputStream> = new Map();
   readonly #sizes: Map<string, number> = new Map();
   readonly #keyHashes: Map<string, bigint> = new Map();
-  /** Inputs that were found to be what was committed. */
+  /** The keys of the inputs whose footer checksum has been found to match the committed one. */
   readonly #checked: Set<string> = new Set();
   #memory: WindowMemory | undefined;
 
@@ -66,7 +77,10 @@ export class ParentReader {
     }
   }
 
-  /** Checks that every input is there and is the object that was committed. The last wave is closed. */
+  /**
+   * Closes the previous wave and opens the inputs of this one. It checks that each exists and is the object that was
+   * committed.
+   */
   async open({ reading, inputs, windows, together }: Wave<RewriteInput>): Promise<void> {
     this.close();
     const memory = windows === undefined ? undefined : new WindowMemory(windows);
@@ -91,13 +105,15 @@ export class ParentReader {
   }
 
   /**
-   * Yields the run's chunks. A chunk is valid until the next one is asked for. `ahead`: the run is read once more in
-   * its turn, in the order of streams and offsets.
+   * Yields the run's chunks, each of which is valid only until the next is asked for. `ahead` says that this read is
+   * only for keys or tracking, and that the run will be read again to be copied. It must then not advance a streamed
+   * input, which cannot go back.
    */
   async *chunks(parent: LayoutParent, streamId: number, ahead = false): AsyncGenerator<StoredChunk> {
     const { objectKey, byteOffset: position, byteLength: length, firstOffset, nextOffset } = parent;
     const { source, readBytes, isOwn } = this.#sourceOf(parent, ahead);
-    // Spread together, ranges are ten times as large, and there is one for each run.
+    // The fields are listed one by one. V8 would make the object ten times as large with spread syntax, and there is
+    // one for each run.
     const range: ChunkRange = {
       objectKey,
       position,
@@ -108,7 +124,7 @@ export class ParentReader {
       base: firstOffset,
       readBytes,
       joined: this.#joined,
-      // What others hold is not given away.
+      // The buffers of a window or a streamed input belong to that source, and must not be recycled here.
       memory: isOwn ? this.#runMemory : undefined,
     };
     const buffers = isOwn ? Math.min(length, RUN_READS * readBytes) : 0;
@@ -127,15 +143,19 @@ export class ParentReader {
     checkSeen(parent, seen);
   }
 
-  /** As `chunks`, but returns a promise only if it or `visit` has to wait. */
+  /**
+   * Calls `visit` for each chunk that `chunks` would yield. It returns a promise only if the read or `visit` has to
+   * wait.
+   */
   forEachChunk(parent: LayoutParent, streamId: number, visit: ChunkVisitor, ahead = false): Promise<void> | undefined {
     const only = this.#onlyChunk(parent, streamId);
     return only === undefined ? visitAll(this.chunks(parent, streamId, ahead), visit) : visit(only);
   }
 
   /**
-   * The run's only chunk, if it is in memory and is what the coordinator says; `chunks` reports what else it is. Most
-   * runs of a store with many streams are such, and take less time to copy than to stream.
+   * A fast path that returns the run's chunk if it has only one, which is already in memory and matches the metadata.
+   * Otherwise the caller uses `chunks`, which also reports any mismatch. Most runs of a store with many streams have
+   * one chunk, and copying it takes less time than setting up the generator.
    */
   #onlyChunk(parent: LayoutParent, streamId: number): StoredChunk | undefined {
     const { objectKey, byteOffset: position, byteLength, firstOffset: base } = parent;
@@ -150,7 +170,7 @@ export class ParentReader {
     return isWhole && isPlaced && header.streamId === streamId ? chunk : undefined;
   }
 
-  /** The run is not read again. */
+  /** Notes that the run will not be read again, so that its window can be released. */
   done({ objectKey, byteOffset, byteLength }: LayoutParent): void {
     this.#windows.get(objectKey)?.done(byteOffset + byteLength);
   }
@@ -226,7 +246,10 @@ async function visitAll(chunks: AsyncIterable<StoredChunk>, visit: ChunkVisitor)
   for await (const chunk of chunks) await visit(chunk);
 }
 
-/** One request shows the size as well: a tail is read at the end that was committed. */
+/**
+ * Checks the footer checksum in the object's last bytes. They are read at the committed size, so the same request also
+ * detects a wrong size.
+ */
 async function checkInput({ key, bytes, checksum }: RewriteInput, read: ReadBytes): Promise<void> {
   checkSegmentSize(bytes, key);
   const tail = parseTail(await read(bytes - TAIL_BYTES, TAIL_BYTES), bytes, key);

@@ -1,4 +1,4 @@
-/** The message that takes a job to a pool worker, and what comes back. */
+/** The message that sends a job to a worker thread, and the result that comes back. */
 import type { JobKind } from '../../coordinator/job.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import type { DeadEntries } from './page-rewriter.ts';
@@ -8,7 +8,7 @@ import type { SerializedLayout } from './layout.ts';
 export interface RewriteInput {
   readonly key: string;
   readonly bytes: number;
-  /** Of its footer: 16 lower-case hexadecimal digits. */
+  /** The checksum of its footer, as 16 lower-case hexadecimal digits. */
   readonly checksum: string;
 }
 
@@ -18,36 +18,47 @@ export interface RewriteJob {
   readonly kind: JobKind;
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
-  /** Coordinator time: what the outputs say about their age. */
+  /**
+   * The coordinator's time when the job began. The outputs store it as their time of creation, and tombstones expire by
+   * it.
+   */
   readonly createdAt: number;
   readonly inputs: readonly RewriteInput[];
-  /** The bytes of the inputs by key, where these are inline objects. */
+  /** The contents of the inputs by key, if they are inline objects. */
   readonly contents?: ReadonlyMap<string, Uint8Array> | undefined;
   readonly layout: SerializedLayout;
-  /** One for each output, in order. */
+  /** The reserved object key of each output, in the order of the layout. */
   readonly keys: readonly string[];
-  /** What to leave out of a feed's index. Default nothing. */
+  /** The dead entries to remove, if the job prunes the index of a feed. Default none. */
   readonly deadEntries?: DeadEntries | undefined;
   readonly tombstoneRetention: number;
-  /** By stream id, what takes its place. */
+  /** By stream id, the `tombstoneRetention` of the streams that override the store's. */
   readonly streamRetentions?: ReadonlyMap<number, number>;
   /** By key, the commit times of the inputs that keep tombstones. */
   readonly compactedAt: ReadonlyMap<string, number>;
   /** The keys of the inputs that are packed. Default none. */
   readonly packedKeys?: ReadonlySet<string>;
-  /** Input bytes per second. */
+  /** The limit on the bytes that the job reads per second. */
   readonly bytesPerSecond: number;
-  /** What it may hold: `compaction.jobBytes`. */
+  /** The memory that the job may use, which is `compaction.jobBytes`. */
   readonly memoryBytes: number;
-  /** Whether it runs in the background, and so may wait for the jobs of other stores. Default false. */
+  /** Whether the job runs in the background, and so may wait for the jobs of other stores. Default false. */
   readonly mayWait?: boolean;
-  /** Where keys go that do not fit in memory. Default the system's temporary directory. */
+  /**
+   * The directory for a temporary file of the keys that do not fit in memory. Default the system's temporary directory.
+   */
   readonly spillDirectory?: string | undefined;
-  /** False on a full disk: such keys take more passes instead. Default true. */
+  /**
+   * Whether that file may be written. It is false on a full disk, and the job then reads its inputs more often instead.
+   * Default true.
+   */
   readonly spills?: boolean;
-  /** The outputs are only measured. Default false. */
+  /** Whether the outputs are only measured, and not stored. Default false. */
   readonly isDry?: boolean;
-  /** Word 0 becomes 1 when the job is lost: the worker stops at its next chunk. */
+  /**
+   * The store's thread sets the first 32-bit word to 1 when the job is aborted or loses its lease. The worker then
+   * stops at its next chunk.
+   */
   readonly cancel: SharedArrayBuffer;
 }
 
@@ -58,9 +69,9 @@ export interface RewriteCounters {
   chunksPassed: number;
   chunksWritten: number;
   recordsRead: number;
-  /** Records that are in no output: superseded, below the log start or truncated. */
+  /** Records that are in no output, because they were replaced by key, trimmed or truncated. */
   recordsDropped: number;
-  /** The most that input buffers held at once. */
+  /** The most bytes that the input buffers held at once. */
   peakBufferedBytes: number;
 }
 
@@ -68,23 +79,25 @@ export interface RewriteCounters {
 export interface WrittenOutput {
   readonly key: string;
   readonly bytes: number;
-  /** Of its footer: 16 lower-case hexadecimal digits. */
+  /** The checksum of its footer, as 16 lower-case hexadecimal digits. */
   readonly checksum: string;
-  /** In the order of the layout and of their bytes, each `RUN_COLUMNS` numbers. */
+  /**
+   * The output's runs, each as `RUN_COLUMNS` numbers. Their order is that of the layout, and also that in the object.
+   */
   readonly runs: Float64Array;
-  /** Key compaction left a tombstone in it for a later job. */
+  /** Whether key compaction has left a tombstone in the output, which a later job must drop. */
   readonly hasTombstones: boolean;
 }
 
 export interface RewriteResult {
-  /** In the order in which they were finished. */
+  /** The outputs, in the order in which they were finished. */
   readonly outputs: readonly WrittenOutput[];
   /** By stream id, the offset of the last tombstone that has expired. */
   readonly expired?: ReadonlyMap<number, number>;
   readonly counters: Readonly<RewriteCounters>;
 }
 
-/** Where rewrites run: worker threads in production, in place in a simulation. */
+/** Runs the executor: on worker threads in production, and on the calling thread in a simulation. */
 export interface CompactionRunner {
   rewrite(job: RewriteJob): Promise<RewriteResult>;
 }

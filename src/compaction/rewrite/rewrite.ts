@@ -1,8 +1,10 @@
 /**
- * The one executor behind every kind of compaction. It goes through the streams of a job in order, run by run, and
- * writes each to the output that the layout names. Memory is what the plan of the job says (`job-memory.ts`), whatever
- * the job's size: of each input a window, or pieces of a stream, of each open output its buffers and what its writer
- * holds, and the keys of one stream; to which comes the largest single chunk. Runs in a pool worker.
+ * The executor, which writes the outputs of every kind of job. It goes through the job's streams in order, run by run,
+ * and writes each run to the output that the layout names. Runs on a worker thread.
+ *
+ * `job-memory.ts` divides the outputs into *waves*, each of which is written in one pass over the inputs. That keeps
+ * the memory within the job's limit, whatever the job's size. It covers buffers for each input and each open output,
+ * and the keys of one stream. Only the largest single chunk comes in addition.
  */
 import { tmpdir } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
@@ -30,23 +32,26 @@ import { type OpenOutput, RunRewriter } from './run-rewriter.ts';
 import { scheduleRuns, type ScheduledRun } from './schedule.ts';
 import { foldTracking } from './tracking-fold.ts';
 
-/** What a job takes from the thread it runs in. */
+/** The services of the worker thread that a job uses. */
 export interface RewriteEnvironment {
   readonly clock: Clock;
   readonly random: Random;
   readonly sleep: Sleep;
-  /** Takes the keys that do not fit in memory. Without it they take more passes. */
+  /**
+   * Provides the temporary file for the keys that do not fit in memory. Without it, the job reads its inputs more often
+   * instead.
+   */
   readonly fileSystem?: FileSystem;
-  /** For tests: less memory spills sooner. */
+  /** Tests pass a smaller index of keys, so that it overflows with little data. */
   readonly keyIndexLimits?: KeyIndexLimits;
-  /** For tests: forces keys to share hashes. */
+  /** Tests pass a weak hash function, to force collisions. */
   readonly keyHash?: (key: Uint8Array) => number;
 }
 
 /**
- * Writes the outputs of a job. When it rejects, nothing of it is left in the object store, and the inputs are as they
- * were. `ERR_MILLRACE_OBJECT_NOT_FOUND`, `ERR_MILLRACE_SEGMENT_CORRUPT`: an input is missing or corrupt.
- * `ERR_MILLRACE_ABORTED`: the job was cancelled.
+ * Writes the outputs of a job. If it rejects, it has tried to remove them, and the inputs are unchanged. It rejects
+ * with `ERR_MILLRACE_OBJECT_NOT_FOUND` or `ERR_MILLRACE_SEGMENT_CORRUPT` if an input is missing or corrupt, and with
+ * `ERR_MILLRACE_ABORTED` if the job was cancelled.
  */
 export async function runRewriteJob(
   job: RewriteJob,
@@ -63,7 +68,7 @@ export async function runRewriteJob(
 }
 
 interface OutputProgress extends OpenOutput {
-  /** How many of its runs are written. */
+  /** The number of the output's runs that have been written. */
   written: number;
   hasTombstones: boolean;
 }
@@ -80,7 +85,7 @@ class Rewrite {
   readonly #open: Map<number, OutputProgress> = new Map();
   readonly #finished: WrittenOutput[] = [];
   readonly #expired: Map<number, number> = new Map();
-  /** Made for the first stream with keys, and used for all. */
+  /** The index of keys. It is created for the first stream whose keys are compared, and reused for the others. */
   #keys: KeyIndex | undefined;
   readonly #counters: RewriteCounters = {
     readBytes: 0,
@@ -104,11 +109,11 @@ class Rewrite {
 
   async run(): Promise<RewriteResult> {
     const { inputs, memoryBytes, contents } = this.#job;
-    // Inputs that came with the job are not streamed.
+    // Inline inputs arrive in the job's message, so the plan must not stream them from the object store.
     const store = contents === undefined ? this.#objects : { writerMemory: this.#objects.writerMemory };
     for (const wave of planJob(this.#layout, inputs, memoryBytes, store)) {
       this.#wave = wave;
-      // A wave without keys has given the index's memory to its writers.
+      // The index is dropped for a wave that compares no keys, because the plan gives its memory to the wave's writers.
       if (wave.outputs.every((output) => this.#layoutOf(output).runs.every(({ keys }) => keys === 'all'))) {
         this.#keys = undefined;
       }
@@ -121,7 +126,10 @@ class Rewrite {
     return { outputs: this.#finished, expired: this.#expired, counters: this.#counters };
   }
 
-  /** Leaves nothing behind. Never rejects: what cannot be deleted now is a reservation that the coordinator ends. */
+  /**
+   * Removes the job's outputs, and never rejects. An output that cannot be deleted now is only reserved, so it becomes
+   * garbage when its reservation ends.
+   */
   async abandon(): Promise<void> {
     this.#reader.close();
     for (const { writer } of this.#open.values()) await writer.abort();
@@ -129,7 +137,7 @@ class Rewrite {
     try {
       await this.#objects.delete(this.#finished.map(({ key }) => key));
     } catch {
-      // The caller's error is the one to report.
+      // The caller reports the error that made the job fail, not this one.
     }
   }
 
@@ -156,7 +164,7 @@ class Rewrite {
     const { random, fileSystem, keyIndexLimits, keyHash } = this.#environment;
     const { spillDirectory: directory = tmpdir(), compactedAt, createdAt: now } = this.#job;
     const tombstoneRetention = this.#job.streamRetentions?.get(streamId) ?? this.#job.tombstoneRetention;
-    // A seed of its own: nobody can prepare keys that share hashes.
+    // The hash has a random seed, so that nobody can prepare keys that collide.
     const seed = BigInt(random.uint32());
     const hash = keyHash ?? ((key: Uint8Array): number => Number(xxh64(key, seed) & 0xffff_ffffn));
     const index = (this.#keys ??= new KeyIndex(hash, keyIndexLimits ?? this.#wave?.keyIndex));

@@ -1,7 +1,13 @@
 /**
- * Writes one run of an output from its parents. Where nothing changes in a chunk, it is passed on as it is stored, or
- * joined with its neighbours if it is small. Everything else is taken apart into frames, filtered, and put together
- * again. So is a large chunk that has yet to be packed.
+ * Writes one output run from its parents. A large chunk in which nothing changes is copied as it is stored. Any chunk
+ * that loses records, or is large and has yet to be packed, is taken apart into frames, filtered, and built again. A
+ * record's *ordinal* is its number among the stream's records whose keys the job compares.
+ *
+ * Small chunks are decompressed, joined and compressed as one, which finds the matches between them. Rejected designs:
+ * - Reusing the LZ4 matches of the small chunks saves at most 4% of the CPU time of `npm run bench -- ageing`, and
+ *   stores up to 2% more.
+ * - Joining without searching for matches, searching at fewer positions, and copying 16 KiB chunks without joining them
+ *   are all faster, but permanently store 1 to 8% more. The last also quadruples the footer's entries.
  */
 import { viewOf } from '../../base/bytes.ts';
 import { CODEC } from '../../codec/compression.ts';
@@ -34,11 +40,12 @@ export interface OpenOutput {
 export interface Selection {
   readonly kept: KeptRecords;
   /**
-   * The chunks that keep a tombstone of an earlier key compaction, by their first ordinal, with the commit time of
-   * their object. The output gets a new commit time, so their frames have to carry the date.
+   * The chunks that keep a tombstone of an earlier key compaction. The map goes from the ordinal of a chunk's first
+   * record to the commit time of its object. A tombstone's retention counts from that time, and the output will get a
+   * new one, so the old time must be written into the tombstone's frame as its *date*.
    */
   readonly datedChunks: ReadonlyMap<number, number>;
-  /** Ordinal of the parent's first record. */
+  /** Returns the ordinal of the parent's first record. */
   ordinalOf(parent: LayoutParent): number;
 }
 
@@ -50,7 +57,10 @@ interface PlacedFrame {
   readonly ordinal: number;
 }
 
-/** The readable offsets of a chunk's run, where that run begins, and the ordinal of the chunk's first record. */
+/**
+ * What is needed to copy one chunk. `from` and `to` delimit the readable offsets of its parent, `base` is the parent's
+ * first offset, and `ordinal` is that of the chunk's first record.
+ */
 interface ChunkShare {
   readonly from: number;
   readonly to: number;
@@ -58,9 +68,9 @@ interface ChunkShare {
   readonly ordinal: number;
   /** Whether the output is to be packed, and the chunk's object is not. */
   readonly awaitsPacking: boolean;
-  /** Smaller chunks are joined with their neighbours. */
+  /** A chunk with fewer uncompressed bytes than this is joined with its neighbours. */
   readonly passedBytesMin: number;
-  /** Whether its run is joined with no other. */
+  /** Whether the chunk's parent supplies all readable offsets of the output run, so that it is joined with no other. */
   readonly isAlone: boolean;
 }
 
@@ -80,7 +90,7 @@ export class RunRewriter {
     this.#packedKeys = job.packedKeys;
   }
 
-  /** `tracking` is the run's snapshot or delta. */
+  /** Writes the run. `tracking` is its encoded snapshot or delta, if it has one. */
   async write(
     output: OpenOutput,
     run: LayoutRun,
@@ -93,7 +103,8 @@ export class RunRewriter {
       await this.#addTracking(writer, run, CHUNK_TYPE.trackingSnapshot, tracking, run.firstOffset);
     }
     chunker.begin(run.firstOffset, run.compression);
-    // Trimmed offsets get an empty chunk of their own, so that the chunk index shows that nothing dead is left.
+    // Trimmed offsets that the run must cover get an empty chunk of their own. The footer then shows that they take no
+    // bytes, so planners do not count them as dead data.
     if (run.firstOffset < run.visibleFrom && run.visibleFrom < run.nextOffset) {
       chunker.cover(run.visibleFrom);
       this.#counters.chunksWritten += await chunker.write();
@@ -125,7 +136,7 @@ export class RunRewriter {
     });
   }
 
-  /** Returns a promise only if it has to wait. */
+  /** Copies a parent's readable records. It returns a promise only if it has to wait. */
   #copyParent(
     output: OpenOutput,
     run: LayoutRun,
@@ -228,7 +239,7 @@ export class RunRewriter {
     }
   }
 
-  /** The frame with what is left of it. */
+  /** Returns a copy of the frame with only the records that stay, or `undefined` if nothing of it stays. */
   #copyOf(
     chunk: StoredChunk,
     body: Uint8Array,
@@ -244,7 +255,8 @@ export class RunRewriter {
       const offset = first + delta;
       return offset >= from && offset < to && (selection === undefined || selection.kept.isKept(ordinal + index));
     };
-    // What was lost stays lost as a whole: a part of it becomes offsets without records, as readers see it anyway.
+    // A `lost` frame stands for offsets whose records a salvage could not read. If a trim or a truncation cuts through
+    // it, the whole frame is dropped. Its remaining offsets then have no records, which is what readers saw before.
     const isCut = first < from || first + header.offsetSpan > to;
     if (header.kind === FRAME_KIND.lost && isCut) return undefined;
     const copy = this.#filter.filter(body, view, at, header, frameBase, keep, corruptIn(chunk));
@@ -265,18 +277,19 @@ export class RunRewriter {
   }
 }
 
-/** The tombstone date that a frame takes into the output; `Infinity` if it needs none. */
+/** Returns the date that a frame must carry in the output, or `Infinity` if the frame has no tombstone. */
 function dateOf(chunk: StoredChunk, view: DataView, { header, at }: PlacedFrame, committedAt: number): number {
   let date = Infinity;
   walkRecords(view, at, header, corruptIn(chunk), ({ valueBytes }) => {
-    // A date after the commit comes from a clock that has been set back since.
+    // The frame's existing date is kept unless it is later than the commit, which means that the clock has been set
+    // back since it was written.
     if (valueBytes < 0) date = Math.min(committedAt, tombstoneDateOf(view, at, header));
     return valueBytes >= 0;
   });
   return date;
 }
 
-/** The frames of a records chunk that hold offsets, each checked, with the ordinals of their records. */
+/** Validates and returns those frames of a chunk that cover offsets, each with the ordinal of its first record. */
 export function framesOf(chunk: StoredChunk, view: DataView, firstOrdinal: number): PlacedFrame[] {
   const { streamId, firstOffset, offsetSpan, frameBase, recordCount } = chunk.header;
   const corrupt = corruptIn(chunk);

@@ -1,14 +1,17 @@
-/** In which order a job writes its runs, and what is open at a time. Pure: the executor and the plan go by it. */
+/**
+ * The order in which a job writes its runs, and how many inputs and outputs that keeps open at once. Pure. The executor
+ * and the plan of its memory both follow this order.
+ */
 import { required } from '../../base/assert.ts';
 import type { LayoutOutput, LayoutRun } from './layout.ts';
 
 export interface ScheduledRun {
   readonly run: LayoutRun;
-  /** Index of its output. */
+  /** The index of the run's output in the layout. */
   readonly output: number;
 }
 
-/** All runs of some outputs, one stream at a time, in the order of offsets. */
+/** Returns the runs of the outputs with these `numbers`, as one list for each stream, in the order of offsets. */
 export function scheduleRuns(outputs: readonly LayoutOutput[], numbers: Iterable<number>): ScheduledRun[][] {
   const placed = [...numbers].flatMap((output) =>
     required(outputs[output], 'an output of the layout').runs.map((run) => {
@@ -31,18 +34,23 @@ export function scheduleRuns(outputs: readonly LayoutOutput[], numbers: Iterable
   return streams;
 }
 
-/** Outputs that are open, at most: each from its first run to its last one. */
+/** Returns the most outputs that are open at once. An output is open from its first run to its last. */
 export function openAtOnce(outputs: readonly LayoutOutput[]): number {
   return mostAtOnce(scheduleRuns(outputs, outputs.keys()).flatMap((runs) => runs.map(({ output }) => output)));
 }
 
-/** Inputs of which something was read and something is still to be read, at most. */
+/**
+ * Returns the most inputs that are open at once. An input is open from the first read of one of its runs to the last.
+ */
 export function inputsAtOnce(outputs: readonly LayoutOutput[]): number {
   const runs = scheduleRuns(outputs, outputs.keys()).flat();
   return mostAtOnce(runs.flatMap(({ run }) => run.parents.map(({ objectKey }) => objectKey)));
 }
 
-/** How many are in use at one place, at most: each from the first place where it stands to the last one. */
+/**
+ * Returns the most distinct values that are in use at once, where a value is in use from its first occurrence in `uses`
+ * to its last.
+ */
 function mostAtOnce<T>(uses: readonly T[]): number {
   const lastPlaces = new Map<T, number>();
   for (const [place, used] of uses.entries()) lastPlaces.set(used, place);

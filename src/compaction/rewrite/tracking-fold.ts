@@ -1,4 +1,7 @@
-/** Gathers the tracking of a run's parents into one body: a snapshot where it is all the stream has, else a delta. */
+/**
+ * Combines the tracking of a run's parents. The result is a snapshot if the parents hold all the tracking that the
+ * stream needs up to this run, and a delta otherwise.
+ */
 import { assert } from '../../base/assert.ts';
 import { decodeTracking, encodeTracking, type TrackingEntry } from '../../record/tracking-format.ts';
 import { coalesce, TrackingState } from '../../record/tracking-state.ts';
@@ -8,12 +11,15 @@ import { segmentCorrupt } from '../../segment/errors.ts';
 import type { LayoutRun } from './layout.ts';
 import type { ParentReader } from './parent-reader.ts';
 
-/** Entries gathered before they are coalesced: a bound of memory, not of what may be tracked. */
+/**
+ * Once this many tracking updates have been collected, those for the same reference are combined. That bounds memory,
+ * and does not limit how many references a stream may have.
+ */
 const ENTRIES_MAX = 65_536;
 
 /**
- * Reads the parents that hold needed tracking. `undefined` when there is nothing to write; a snapshot is written even
- * when it is empty, for it keeps older tracking from coming back.
+ * Reads the parents that hold needed tracking, and returns it encoded, or `undefined` if there is nothing to write.
+ * Even an empty snapshot is written, because it keeps the tracking of older runs from applying again.
  */
 export async function foldTracking(reader: ParentReader, run: LayoutRun): Promise<Uint8Array | undefined> {
   const state = new TrackingState();

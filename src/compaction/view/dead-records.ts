@@ -1,6 +1,13 @@
 /**
- * Finds what the coordinator's totals do not show: the dead records inside live runs. They are summed up by object for
- * each block of streams, and a block is read again only when one of its streams has changed.
+ * Finds the dead records inside live runs, which the coordinator's totals do not show. A trim or a truncation leaves
+ * them when it cuts through a run.
+ *
+ * The coordinator lists such runs by *blocks*, which are ranges of stream ids, and gives each block a *stamp* that
+ * changes when those runs do. This file sums up the dead records by block and object, and reads a block again only when
+ * one of its streams has changed.
+ *
+ * The sizes of chunks come from the footers, because an estimate from the share of dead offsets misses a few large
+ * records among many small ones.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import type { CutStamp } from '../../coordinator/job.ts';
@@ -11,15 +18,18 @@ import { DeadDates } from './deadlines.ts';
 import { NumberRows } from './number-rows.ts';
 import { configsOf, type Poll } from './view-poll.ts';
 
-/** `keep`: whether the footer is worth a place in a cache. */
+/** Reads an object's footer. `keep` says whether the footer is worth caching. */
 export type FooterReader = (objectKey: string, keep: boolean) => Promise<SegmentFooter>;
 
 /** The dead records that a block of streams has in the live runs of one object. */
 export interface DeadPart {
-  /** Stored bytes. */
+  /** The bytes that these records take in the object. */
   bytes: number;
   readonly dates: DeadDates;
-  /** What the footer said of runs with several chunks. */
+  /**
+   * The dead bytes of each run with several chunks, as computed from the footer, so that the footer need not be read
+   * again.
+   */
   estimates?: NumberRows;
 }
 
@@ -27,16 +37,16 @@ const COLUMN = { byteOffset: 0, logStart: 1, endOffset: 2, bytes: 3 };
 const RUN_WORK = 4;
 
 interface Known {
-  /** `undefined` if the block must be read again. */
+  /** The block's stamp when it was read, or `undefined` if it must be read again. */
   stamp: CutStamp['stamp'] | undefined;
   readonly parts: Map<string, DeadPart>;
 }
 
 export class DeadRecords {
-  /** By first stream id. */
+  /** What was read of each block, by the block's first stream id. */
   #known = new Map<number, Known>();
 
-  /** By object key. */
+  /** Returns the dead records of each object, by its key. */
   async load(poll: Poll): Promise<Map<string, DeadPart[]>> {
     const { coordinator, changed, slicer } = poll;
     const blocks = new Map<number, Known>();
@@ -63,7 +73,8 @@ async function readBlock(poll: Poll, { from, to, stamp }: CutStamp, before: Know
   await poll.slicer.spend(RUN_WORK * runs.length);
   const known: Known = { stamp, parts: new Map() };
   await sideBySide([...byObject], async ([key, cut]) => {
-    // An object that is newer than the poll may hold streams whose configs the poll does not know.
+    // This object was committed after the view listed the objects, and may hold streams whose configs the view does not
+    // know. So the next view reads the block again.
     if (!poll.objects.has(key)) known.stamp = undefined;
     const estimates = before?.parts.get(key)?.estimates;
     const needsFooter = cut.some((run) => estimateOf(run, estimates) === undefined);
@@ -84,7 +95,7 @@ async function readBlock(poll: Poll, { from, to, stamp }: CutStamp, before: Know
   return known;
 }
 
-/** The run's dead bytes, unless it takes the footer to tell. */
+/** Returns the run's dead bytes, or `undefined` if the footer must be read to find them. */
 function estimateOf(run: CutRun, estimates: NumberRows | undefined): number | undefined {
   if (run.chunks <= 1) return deadBytesOf(run, undefined);
   const row = estimates?.find(COLUMN.byteOffset, run.byteOffset);
@@ -92,7 +103,10 @@ function estimateOf(run: CutRun, estimates: NumberRows | undefined): number | un
   return estimates.get(row, COLUMN.endOffset) === run.endOffset ? estimates.get(row, COLUMN.bytes) : undefined;
 }
 
-/** Exact for whole chunks, and by the share of offsets within one. Without a footer, the run counts as one chunk. */
+/**
+ * Computes the run's dead bytes. That is exact for whole chunks, and is estimated from the share of dead offsets within
+ * a chunk. Without a footer, the run counts as one chunk.
+ */
 function deadBytesOf(run: CutRun, footer: SegmentFooter | undefined): number {
   const deadIn = (first: number, next: number, bytes: number): number => {
     const readable = Math.max(0, Math.min(next, run.endOffset) - Math.max(first, run.logStart));

@@ -1,4 +1,7 @@
-/** Finds whose the dead runs of objects were, to date them. The coordinator has forgotten them, but footers tell. */
+/**
+ * Finds which streams the dead runs of each object belonged to, because the deletion deadlines of those streams decide
+ * when the object must be rewritten. The coordinator forgets dead runs, but the object's footer still lists them.
+ */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { Turns } from '../../base/turns.ts';
 import { PAGE_RUNS, runPages } from '../../coordinator/run-pages.ts';
@@ -10,24 +13,33 @@ import { NumberRows } from './number-rows.ts';
 import { configsOf, type Poll } from './view-poll.ts';
 
 const COLUMN = { streamId: 0, firstTimestamp: 1 };
-/** The footer of an object with more runs takes megabytes, so it is read alone and not cached. */
+/**
+ * The footer of an object with more runs than this takes megabytes, so it is not cached, and no other footer is read at
+ * the same time.
+ */
 const MANY_RUNS = 16_384;
 
 interface Known {
-  /** Of the object, when its dead runs were found. */
+  /** The object's number of live runs at the time when its dead runs were found. */
   readonly liveRuns: number;
   readonly dead: NumberRows;
   dates?: DeadDates;
-  /** `dead` has every run that died before this many deadlines were set. */
+  /**
+   * The value of `#deadlinesSet` when `dead` was last known to list all dead runs. If a deadline has been set since, it
+   * may apply to a run that `dead` lacks.
+   */
   completeAt?: number;
 }
 
 export class DeadRuns {
   #known = new Map<string, Known>();
-  /** Counts the views that found a stream reconfigured with a deadline. */
+  /** The number of views that found that a stream may have been given a deletion deadline. */
   #deadlinesSet = 0;
 
-  /** By object key, for those whose footer is known. Reads at most `footersMax` footers, the likeliest first. */
+  /**
+   * Returns the dates of each object's dead runs by its key, for the objects whose footer has been read. It reads at
+   * most `footersMax` more footers, first of the objects that most likely have dead runs.
+   */
   async load(poll: Poll, footersMax: number): Promise<Map<string, DeadDates>> {
     const { changed, shortestDeadline } = poll;
     const setBeforeListing = this.#deadlinesSet;
@@ -56,14 +68,17 @@ export class DeadRuns {
     const { key, liveRuns, jobId } = object;
     const known = this.#known.get(key);
     if (known === undefined) return true;
-    // The input of a job loses runs with every step, and no other job can be planned for it.
+    // A leased object is not read again, because it loses runs with every step, and no other job can be planned for it
+    // anyway.
     if (known.liveRuns === liveRuns || jobId !== undefined) return false;
-    // A run that dies under a deadline dates its object. Others matter only once their stream is given a deadline.
+    // When a run dies under a deletion deadline, the coordinator notes that on its object, which `mayBeDue` detects.
+    // Other dead runs matter only once their stream is given a deadline.
     return mayBeDue(object) || known.completeAt !== this.#deadlinesSet;
   }
 
   async #read(poll: Poll, objects: readonly ObjectDescription[]): Promise<void> {
-    // Searches side by side would each take a slice in every turn of the event loop.
+    // Footers are searched one at a time. Concurrent searches would each run a slice in every turn of the event loop,
+    // and together block it for too long.
     const searches = new Turns();
     const read = async ({ key, liveRuns }: ObjectDescription): Promise<void> => {
       const footer = await poll.footer(key, liveRuns <= MANY_RUNS);
@@ -82,12 +97,15 @@ export class DeadRuns {
   }
 }
 
-/** Objects with a deadline rank highest, the others by the bytes that their live runs do not explain. */
+/**
+ * Ranks the objects whose footers are to be read. Those with a deadline rank highest, and the others by their bytes
+ * outside of live runs.
+ */
 function suspicionOf({ rewriteBy, bytes, liveBytes }: ObjectDescription): number {
   return rewriteBy === undefined ? bytes - liveBytes : Number.MAX_SAFE_INTEGER;
 }
 
-/** The footer's runs with records that the coordinator does not list. Both come in byte order. */
+/** Finds the runs with records that the footer lists and the coordinator does not. Both list runs in byte order. */
 async function findDead({ coordinator, slicer }: Poll, key: string, footer: SegmentFooter): Promise<NumberRows> {
   const dead = new NumberRows();
   let index = 0;

@@ -1,4 +1,11 @@
-/** When the dead bytes of an object are due to go, and when the job that removes them starts. Pure. */
+/**
+ * Computes when the dead bytes of an object must be gone, and when the job that removes them must start. Pure.
+ *
+ * The coordinator knows only whole runs, and when they were removed. The rules here derive the rest from runs, footers
+ * and stream settings, so that they are written once for all coordinators. If it is unknown when a record died, they
+ * assume the earliest possible time. The coordinator cannot take over these rules, because that would change the state
+ * to which existing manifests replay.
+ */
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { isEarly } from '../../base/early-time.ts';
@@ -9,24 +16,29 @@ import { CLEANER_INTERVAL, shortGrace } from './grace.ts';
 import type { StreamPart } from './stream-parts.ts';
 import type { ObjectFacts } from './view.ts';
 
-/** When a rewrite starts so that the bytes are physically gone by `rewriteBy`. */
+/** Returns when a rewrite must start so that its inputs are physically deleted by `rewriteBy`. */
 export function deadlineStart(rewriteBy: number, settings: CompactionSettings): number {
   return rewriteBy - settings.deadlineMargin - settings.deleteGrace - CLEANER_INTERVAL;
 }
 
-/** What the rules of their streams say about any number of runs with dead records. */
+/**
+ * Sums up, for any number of runs with dead records, the times that decide when those records must be erased. Only
+ * streams with a deletion deadline contribute times.
+ */
 export class DeadDates {
   hasDeletedStream = false;
   shortestDeadline: number = Number.POSITIVE_INFINITY;
-  /** Under `retention.maxAge`: the earliest expiry plus deadline. */
+  /** Among the runs of streams with `retention.maxAge`, the earliest sum of expiry time and deadline. */
   expiredBy: number = Number.POSITIVE_INFINITY;
-  /** Under `retention.maxAge`, and of keyed streams: the earliest and the latest first timestamp. */
+  /**
+   * The earliest and the latest first timestamp among the runs of keyed streams and of streams with `retention.maxAge`.
+   */
   earliestTimestamp: number = Number.POSITIVE_INFINITY;
   latestTimestamp: number = -Infinity;
-  /** Of keyed streams: the earliest first timestamp plus deadline. */
+  /** Among the runs of keyed streams, the earliest sum of first timestamp and deadline. */
   replacedBy: number = Number.POSITIVE_INFINITY;
 
-  /** `config` is `undefined` for a deleted stream. */
+  /** Adds a run. `config` is `undefined` if its stream has been deleted. */
   add(config: StreamConfig | undefined, firstTimestamp: number): void {
     this.hasDeletedStream ||= config === undefined;
     if (config?.deletionDeadline === undefined) return;
@@ -41,8 +53,9 @@ export class DeadDates {
 }
 
 /**
- * When the `dead` records of an object must be gone. The coordinator counts from their removal from the stream, but
- * they may have expired or been replaced by key long before, or their deadline been set or shortened since.
+ * Returns when the `dead` records of an object must be gone. The coordinator's `rewriteBy` counts from their removal
+ * from the stream. The result can be earlier, because they may have expired or been replaced by key long before that,
+ * or their deadline may have been set or shortened since.
  */
 export function rewriteByOf(
   object: ObjectDescription,
@@ -51,13 +64,14 @@ export function rewriteByOf(
   settings: CompactionSettings,
 ): number | undefined {
   const { rewriteBy, committedAt } = object;
-  // A rewrite for this date starts now, however far a deadline has shortened the grace.
+  // With this due date, a rewrite starts now, even if a deadline has shortened the grace period.
   const startingNow = now + settings.deadlineMargin + shortGrace(settings.deleteGrace) + CLEANER_INTERVAL;
   let due = rewriteBy ?? Infinity;
   for (const dates of dead) {
-    // The rules of a deleted stream are unknown, so nothing is gained by waiting.
+    // The deadline of a deleted stream is no longer known, so the rewrite starts now.
     if (dates.hasDeletedStream && mayBeDue(object)) due = Math.min(due, startingNow);
-    // A record from the future has expired with a later one, and any keyed record may have been replaced at once.
+    // A timestamp in the future does not tell when its record died: it may have expired together with a later record,
+    // or been replaced by key at once. So the rewrite starts now.
     if (dates.latestTimestamp > now) due = Math.min(due, startingNow);
     const storedBy = dates.replacedBy < Infinity ? committedAt + dates.shortestDeadline : Infinity;
     const hasEarly = dates.expiredBy < Infinity && isEarly(dates.earliestTimestamp, now);
@@ -72,16 +86,23 @@ export function rewriteByOf(
   return due === Infinity ? undefined : due;
 }
 
+/**
+ * Estimates the length of the deletion deadline of the deleted streams whose dead records the object holds, since their
+ * settings are gone. Returns `Infinity` if there is none.
+ */
 export function orphanedDeadlineOf(object: ObjectDescription, dead: readonly DeadDates[]): number {
   const { rewriteBy = Infinity, laterDeadline, committedAt } = object;
   if (!mayBeDue(object) || !dead.some(({ hasDeletedStream }) => hasDeletedStream)) return Infinity;
-  // A date hides any later deadline that is not short. The pause is a quarter of the result.
+  // An object that has a `rewriteBy` does not record a deadline that was set later, unless it is at most
+  // `SHORT_DEADLINE`. The cap allows for such an unrecorded deadline: `hasWaited` delays a rewrite by at most a quarter
+  // of the result.
   return laterDeadline ?? Math.min(rewriteBy - committedAt, 2 * SHORT_DEADLINE);
 }
 
 /**
- * When the values that a part's records may replace must be gone; `Infinity` without a deadline. A record is no younger
- * than its object, and its timestamp outlasts the merges that renew that.
+ * Returns when the old values that a part's records may replace must be gone, or `Infinity` without a deadline. It
+ * counts from the object's commit or the part's first timestamp, whichever is earlier, because a merge renews the
+ * commit time but keeps the timestamps.
  */
 function replacedBy(object: ObjectFacts, part: StreamPart): number {
   if (isCompacted(object) || part.records === 0) return Infinity;
@@ -89,8 +110,10 @@ function replacedBy(object: ObjectFacts, part: StreamPart): number {
 }
 
 /**
- * When the key compaction for a part starts. A merge or a late flush can hide that timestamps were ahead, so such
- * records also count from their stream's last key compaction, `compactedAt`, which they came after.
+ * Returns when key compaction must start to meet the deletion deadline for a part. After a merge or a late flush, the
+ * commit time no longer shows that the part's timestamps were in the future. So unless the part is flushed and its
+ * first timestamp precedes the commit, the deadline also counts from `compactedAt`, the stream's last key compaction,
+ * which the records came after.
  */
 export function keyDeadlineStart(
   object: ObjectFacts,
@@ -103,7 +126,7 @@ export function keyDeadlineStart(
   return deadlineStart(isDated ? due : Math.min(due, compactedAt + (part.deletionDeadline ?? Infinity)), settings);
 }
 
-/** The earliest deadline that the object carries; `Infinity` without any. */
+/** Returns the earliest time by which a deletion deadline requires a job on the object, or `Infinity` without any. */
 export function deadlineOf(object: ObjectFacts): number {
   const { rewriteBy = Infinity, committedAt, keyedParts } = object;
   if (isCompacted(object)) return rewriteBy;

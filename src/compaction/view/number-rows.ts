@@ -1,4 +1,4 @@
-/** A growing table of numbers outside the heap, for what the view keeps per run. */
+/** A growing table of numbers outside the heap, in which the view keeps data for each run. */
 import { small } from '../../record/run-columns.ts';
 import { partition } from '../../segment/footer.ts';
 
@@ -9,7 +9,7 @@ export class NumberRows {
   #columns = 0;
   #cells: Float64Array = NO_CELLS;
 
-  /** All rows have the same number of columns. */
+  /** Appends a row. All rows must have the same number of columns. */
   add(...row: number[]): void {
     const at = this.length * row.length;
     if (at === this.#cells.length) {
@@ -30,7 +30,7 @@ export class NumberRows {
     this.#cells[row * this.#columns + column] = value;
   }
 
-  /** The first row with this value in a column that ascends. */
+  /** Returns the first row with this value in the column, which must be sorted in ascending order. */
   find(column: number, value: number): number | undefined {
     return findSorted(this.length, (row) => this.get(row, column), value);
   }
@@ -40,7 +40,7 @@ export class NumberRows {
   }
 }
 
-/** The first index of `value` among `length` ascending values. */
+/** Returns the first index of `value` among `length` ascending values. */
 export function findSorted(length: number, valueAt: (index: number) => number, value: number): number | undefined {
   const low = partition(0, length, (index) => valueAt(index) < value);
   return low < length && valueAt(low) === value ? low : undefined;

@@ -1,4 +1,4 @@
-/** What the runs of one object amount to. Pure. */
+/** Sums up the live runs of one object into facts for the planners. Pure. */
 import type { ConfigLookup } from '../../coordinator/configs.ts';
 import type { FoundRun, ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -10,11 +10,14 @@ import { cleanBytesOf } from '../common/sizes.ts';
 import type { ObjectFacts } from './view.ts';
 
 export interface RunFacts extends Pick<ObjectFacts, 'cleanBytes' | 'className' | 'keyedParts' | 'streamIds'> {
-  /** Chunks beyond the first of each run. */
+  /** The number of chunks, not counting the first of each run. */
   readonly extraChunks: number;
   /** Whether one of its streams has the compression `zstd`. */
   readonly hasZstd: boolean;
-  /** The streams with a tracking snapshot here, ascending. Known whenever `streamIds` are. */
+  /**
+   * The ids of the streams that have a tracking snapshot in the object, ascending. They are known whenever `streamIds`
+   * are.
+   */
   readonly snapshotIds: Uint32Array | undefined;
 }
 
@@ -25,14 +28,17 @@ export class RunSums {
   readonly #streamIds = new NumberRows();
   readonly #snapshotIds = new NumberRows();
   #lastStreamId = 0;
-  /** Of the last keyed stream, whose class depends on the bytes of all its runs. */
+  /**
+   * The keyed stream whose runs are being added. Its class depends on the bytes of all its runs, so it is counted only
+   * after the last of them.
+   */
   #keyed: { readonly streamId: number; readonly className: string; bytes: number } | undefined;
   #runs = 0;
   #bytes = 0;
   #chunks = 0;
   #hasZstd = false;
 
-  /** Runs come in the order of their segment. */
+  /** Adds runs, which must come in their order within the segment. */
   add(runs: readonly FoundRun[], configs: ConfigLookup, expiryBucket: number, committedAt: number): this {
     this.#runs += runs.length;
     for (const run of runs) {
@@ -89,8 +95,9 @@ export class RunSums {
 }
 
 /**
- * The facts of an object that can be told without its runs: all streams are alike, and its size leaves no room for a
- * dead page even if every run has only one chunk. That holds for objects of very many small streams.
+ * Returns an object's facts without reading its runs, or `undefined` if that is not possible. It is possible if all
+ * streams have the same config, all runs fall into one class, and the live runs would fill the object even with only
+ * one chunk each, so that nothing in it is dead. That is typical of objects with very many small streams.
  */
 export function evidentFacts(
   { bytes, liveBytes, liveRuns, liveTrackingBytes, firstTimestamp, lastTimestamp }: ObjectDescription,
@@ -99,7 +106,7 @@ export function evidentFacts(
 ): RunFacts | undefined {
   if (shared === undefined || shared.cleanup === 'compact') return undefined;
   const className = classOf(shared, lastTimestamp, expiryBucket);
-  // A run of tracking alone has no timestamp.
+  // A run that holds only tracking has no timestamp, and so gets the class of the time 0.
   if (className !== classOf(shared, liveTrackingBytes > 0 ? 0 : firstTimestamp, expiryBucket)) return undefined;
   if (cleanBytesOf(liveBytes, liveRuns, liveRuns) !== bytes) return undefined;
   return {

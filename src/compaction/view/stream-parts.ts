@@ -1,4 +1,4 @@
-/** What one object holds of each stream. The parts are rows of numbers outside the heap, for a store has millions. */
+/** The parts of one object. They are stored as rows of numbers outside the heap, because a store can have millions. */
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import { KEY_TIMES, type KeyCompaction } from '../../record/key-compaction.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';
@@ -8,22 +8,22 @@ import { NumberRows } from './number-rows.ts';
 /** The live runs of one stream in one object. */
 export interface StreamPart {
   readonly streamId: number;
-  /** Offsets from the first of them to the last; other objects may hold some in between. */
+  /** The range of offsets from the first of these runs to the last. Other objects may hold some offsets in between. */
   readonly firstOffset: number;
   readonly endOffset: number;
   readonly bytes: number;
   readonly records: number;
   /** Smallest timestamp of its records; `Infinity` without any. */
   readonly firstTimestamp: number;
-  /** Of its stream. */
+  /** This field and the next are settings of the part's stream. */
   readonly deletionDeadline: number | undefined;
   readonly hasMaxBytes: boolean;
-  /** If its stream has `keyCompaction`. */
+  /** Set only if the stream has `keyCompaction` settings. */
   readonly times: PartTimes | undefined;
 }
 
 interface PartTimes extends KeyCompaction {
-  /** When its first run with records is ripe, and when all are. */
+  /** The time at which the part's first run with records is ripe, and the time at which all its runs are. */
   readonly firstRipeAt: number;
   readonly allRipeAt: number;
 }
@@ -47,25 +47,31 @@ const COLUMNS = 8;
 const TIME = { index: 0, minLag: 1, maxLag: 2, tombstoneRetention: 3, firstRipeAt: 4, allRipeAt: 5 };
 const NO_ROWS = new Float64Array(0);
 
-/** By ascending stream id. Filled once, before any planner sees it. */
+/** The parts are sorted by stream id. They are all added before any planner sees them. */
 export class StreamParts {
   length = 0;
-  /** Of all parts. */
+  /** The total bytes of all parts. */
   bytes = 0;
   /** Among the parts with records: the shortest deletion deadline, and the earliest first timestamp plus deadline. */
   shortestDeadline: number = Infinity;
   earliestDue: number = Infinity;
   /** The shortest `maxLag` among the parts with records. */
   shortestLag: number = Infinity;
-  /** Runs of streams with a `minLag` that directly follow another: a job has kept their periods apart. */
+  /**
+   * The number of runs of streams with a `minLag` that directly follow another run in this object. A job has left them
+   * unjoined, so that the older run can ripen earlier.
+   */
   heldRuns = 0;
   #rows: Float64Array = NO_ROWS;
-  /** Only of the parts that have times, so that the others take no memory for them. `Infinity` stands for unset. */
+  /**
+   * The `keyCompaction` times, with rows only for the parts that have them, to save memory. `Infinity` stands for an
+   * option that is not set.
+   */
   readonly #times = new NumberRows();
   #shortestRetention = Infinity;
   #usesStoreRetention = false;
 
-  /** Runs come in the order of their segment. */
+  /** Adds a run. Runs must come in their order within the segment. */
   add(run: PartRun, deletionDeadline: number = Infinity, hasMaxBytes: boolean = false, times?: KeyCompaction): void {
     const isNew = this.length === 0 || this.streamIdAt(this.length - 1) !== run.streamId;
     if (isNew) this.#begin(run, deletionDeadline);
@@ -86,7 +92,10 @@ export class StreamParts {
     this.earliestDue = Math.min(this.earliestDue, run.firstTimestamp + deletionDeadline);
   }
 
-  /** The shortest among its streams; `Infinity` without any. */
+  /**
+   * Returns the shortest `tombstoneRetention` among the streams, or `Infinity` without any. A stream that sets none has
+   * that of the store.
+   */
   tombstoneRetention(ofStore: number): number {
     return Math.min(this.#shortestRetention, this.#usesStoreRetention ? ofStore : Infinity);
   }
@@ -115,7 +124,8 @@ export class StreamParts {
     const rows = this.#times;
     if (isNew) rows.add(this.length - 1, minLag, maxLag, tombstoneRetention, -Infinity, -Infinity);
     this.#shortestRetention = Math.min(this.#shortestRetention, tombstoneRetention);
-    // The stream may have got its times between two pages of runs. The next view then reads the object again.
+    // The row is missing if the stream was given `keyCompaction` while its runs were being read. The next view then
+    // reads the object again.
     const row = rows.find(TIME.index, this.length - 1);
     if (row === undefined || run.records === 0) return;
     const at = ripeAt(run, times.minLag);

@@ -1,4 +1,7 @@
-/** Finds the tracking that later snapshots replace. A run is asked about again only when its stream has a new one. */
+/**
+ * Finds how many bytes of each object's tracking are superseded, which means that a later snapshot replaces them. A run
+ * is checked with the coordinator once, and then again only when its stream has a new snapshot.
+ */
 import { required } from '../../base/assert.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import { runPages } from '../../coordinator/run-pages.ts';
@@ -8,17 +11,20 @@ import type { RunFacts } from './run-facts.ts';
 import { neededTracking } from '../common/tracking-runs.ts';
 import type { Poll } from './view-poll.ts';
 
-/** `bytes` is 0 once the run is superseded. `neededIn` is the last view in which the coordinator named the run. */
+/**
+ * The columns of a run's row. `bytes` is its tracking, and becomes 0 once that is superseded. `neededIn` is the number
+ * of the last view in which the coordinator listed the run as needed.
+ */
 const COLUMN = { streamId: 0, byteOffset: 1, bytes: 2, neededIn: 3 };
 const FLAGS_PER_BLOCK = 4096;
-/** Of a call to the coordinator, apart from its runs. */
+/** The work of one call to the coordinator, apart from the runs that it returns. */
 const CALL_WORK = 8;
 
 interface Tracked {
-  /** The runs are read again with the object's facts. */
+  /** The object's facts when its runs were read. If the view has newer facts, the runs are read again too. */
   readonly facts: RunFacts;
   readonly liveTrackingBytes: number;
-  /** Those with tracking. */
+  /** The object's runs that hold tracking. */
   readonly runs: NumberRows;
   neededBytes: number;
   isChecked: boolean;
@@ -29,10 +35,13 @@ export class SupersededTracking {
   /** The objects of the previous view. */
   #seen: ReadonlyMap<string, unknown> = new Map();
   #view = 0;
-  /** A flag for each stream that this view has asked about, in blocks of ids. */
+  /** A flag for each stream whose needed runs were fetched for this view. Each array covers a block of stream ids. */
   readonly #asked = new Map<number, Uint8Array>();
 
-  /** Superseded bytes by object key. Unless it is to be `exact`, needed runs that died lately make the sum too low. */
+  /**
+   * Returns the superseded bytes of each object by its key. Unless `exact` is set, the result can be too low, because
+   * runs that have died recently may still be counted as needed.
+   */
   async load(
     poll: Poll,
     objects: readonly ObjectDescription[],
@@ -101,7 +110,7 @@ export class SupersededTracking {
     return true;
   }
 
-  /** In all objects at once, so that the answer need not be kept. */
+  /** Fetches the stream's needed runs and flags them in all objects at once, so that the list need not be kept. */
   async #markNeeded({ coordinator, slicer }: Poll, streamId: number): Promise<void> {
     const needed = await neededTracking(coordinator, streamId);
     for (const { objectKey, byteOffset } of needed) {

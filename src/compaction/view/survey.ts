@@ -1,4 +1,4 @@
-/** What an agent saw of the store's objects when it last looked for work: sizes, ages and dirt, for whoever watches. */
+/** Statistics of the store's objects for `stats()` and the metrics, taken from the view of the latest round. */
 import { MIB } from '../../limits/limits.ts';
 import { isCompacted, isFirstGeneration } from '../../record/generation.ts';
 import { deadlineOf } from './deadlines.ts';
@@ -10,21 +10,29 @@ export interface GenerationSurvey {
 }
 
 export interface Survey {
-  /** Coordinator time. */
+  /** The coordinator's time when the survey was taken. */
   readonly at: number;
-  /** Objects of appends are `0`; outputs of key compaction are `compacted`. */
+  /** Totals by generation. Flushed objects are under `0`, and all outputs of key compaction under `compacted`. */
   readonly generations: Readonly<Record<string, GenerationSurvey>>;
-  /** How many objects are not larger, older or dirtier than each bound; all of them under `Infinity`. */
+  /**
+   * Cumulative histograms of the objects' size, age and dead share. Each entry counts the objects at or below its
+   * bound, and the last bound is `Infinity`.
+   */
   readonly sizes: readonly Bounded[];
   readonly ages: readonly Bounded[];
   readonly dirt: readonly Bounded[];
   /** Bytes that a rewrite of everything would free. */
   readonly deadBytes: number;
-  /** Tracking that later snapshots replace, as far as it was looked for. */
+  /** Bytes of tracking that later snapshots replace. Objects with little tracking are not examined. */
   readonly supersededBytes: number;
-  /** Milliseconds since the oldest object of appends was committed: how far merging is behind. 0 without any. */
+  /**
+   * The age in milliseconds of the oldest flushed object, which shows how far merges are behind. It is 0 without any.
+   */
   readonly mergeLag: number;
-  /** Objects with bytes that a deletion deadline wants gone, and how late the latest of them is, in milliseconds. */
+  /**
+   * The number of objects with bytes that a deletion deadline requires to be erased, and the milliseconds by which the
+   * most overdue of them is late.
+   */
   readonly deadlines: number;
   readonly deadlineOverdue: number;
 }

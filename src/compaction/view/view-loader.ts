@@ -1,6 +1,6 @@
 /**
- * Fills the planners' view from the coordinator, in slices. A poll costs one listing of the objects, and beyond that
- * what has changed since the previous one.
+ * Loads the planners' view from the coordinator, in slices. Each load lists all objects, but reads their details only
+ * where something has changed since the previous load.
  */
 import { required } from '../../base/assert.ts';
 import { Slicer } from '../../base/slices.ts';
@@ -19,11 +19,11 @@ import { configsOf, type Poll } from './view-poll.ts';
 import { cleanBytesOf } from '../common/sizes.ts';
 import type { CompactionView, ObjectFacts } from './view.ts';
 
-/** Footers that one background poll reads to date dead runs. */
+/** The most footers that a background round reads to find the streams of dead runs. */
 const FOOTERS_MAX = 256;
 const OBJECT_WORK = 4;
 
-/** Loads one view at a time. */
+/** The caller must wait for one view before it loads the next. */
 export class ViewLoader {
   readonly #coordinator: Coordinator;
   readonly #settings: CompactionSettings;
@@ -34,7 +34,10 @@ export class ViewLoader {
   readonly #deadRecords = new DeadRecords();
   readonly #deadRuns = new DeadRuns();
   readonly #tracking = new SupersededTracking();
-  /** Configs have changed that no finished view has followed. The coordinator does not tell of them again. */
+  /**
+   * Whether configs have changed that no finished load has applied. The coordinator reports a change only once, so
+   * after a failed load the next one treats all configs as changed.
+   */
   #isBehind = true;
 
   /** Without `readFooter`, dead bytes are estimated from offsets alone. */
@@ -47,7 +50,10 @@ export class ViewLoader {
     this.#known = new KnownObjects(settings.expiryBucket);
   }
 
-  /** `thorough`: read as many footers as it takes. `signal` ends the wait for them. `withStreams`: of every object. */
+  /**
+   * Loads a view. `force` examines all tracking, `thorough` lifts the limit on the footers that are read, and `signal`
+   * ends the wait for footers. `withStreams` makes sure that every object has its `streamIds`.
+   */
   async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
     const committed = await this.#coordinator.listObjects({ state: 'committed' });
     const listed = this.#showsInline ? committed : withoutNewestInline(committed);
@@ -55,7 +61,8 @@ export class ViewLoader {
     const poll = await this.#poll(new Map(listed.map((object) => [object.key, object])), signal);
     const deadParts = await this.#deadRecords.load(poll);
     const deadRuns = await this.#deadRuns.load(poll, thorough ? Infinity : FOOTERS_MAX);
-    // All tracking of an object is at least what is superseded of it, so only these can be worth a job.
+    // Only objects with enough tracking in total are examined, because the others cannot have enough superseded
+    // tracking for a job.
     const tracked = listed.filter(({ liveTrackingBytes: bytes, liveBytes }) => {
       return bytes > 0 && (force || bytes >= liveBytes * this.#settings.trackingRatio);
     });
@@ -96,7 +103,7 @@ export class ViewLoader {
     return { now, objects, shortestDeadline: poll.shortestDeadline, streams };
   }
 
-  /** The next view reads these objects again, however little of them has changed. */
+  /** Makes the next view read these objects again, however little of them has changed. */
   forget(keys: readonly string[]): void {
     this.#known.forget(keys);
   }
@@ -105,7 +112,7 @@ export class ViewLoader {
     const slicer = new Slicer();
     await slicer.spend(OBJECT_WORK * objects.size);
     const { changed, ...rules } = await this.#configChanges();
-    // An unreadable object must not stop the planning for all others; a job on it reports the error.
+    // An unreadable object must not stop the planning for all others. A job on that object will report the error.
     const footer: Poll['footer'] = (key, keep) =>
       unlessAborted(signal, async () => this.#readFooter?.(key, keep)).catch(() => undefined);
     const poll: Poll = { ...rules, coordinator: this.#coordinator, slicer, objects, footer, changed: 'all' };
@@ -117,7 +124,10 @@ export class ViewLoader {
   }
 }
 
-/** Planners take no inline object, but must know of those whose runs may lie before the runs of other objects. */
+/**
+ * Leaves out the inline objects that are newer than all other objects. Planners never take an inline object as an
+ * input, but must see the older ones, whose runs may precede runs of other objects.
+ */
 function withoutNewestInline(objects: readonly ObjectDescription[]): ObjectDescription[] {
   const latest = objects.reduce((at, { key, committedAt }) => (isInlineKey(key) ? at : Math.max(at, committedAt)), 0);
   return objects.filter(({ committedAt }) => committedAt <= latest);

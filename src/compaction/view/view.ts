@@ -6,35 +6,41 @@ import type { StreamParts } from './stream-parts.ts';
 export interface ObjectFacts extends Generation {
   readonly key: string;
   readonly bytes: number;
-  /** It is not packed, and holds a stream with the compression `zstd`. */
+  /** Whether the object is not packed, although it holds a stream with the compression `zstd`. */
   readonly awaitsPacking: boolean;
   readonly committedAt: number;
   /** Largest timestamp of its records. */
   readonly lastTimestamp: number;
-  /** Another job has it. */
+  /**
+   * Whether planners must not take the object, because a job has leased it, it is inline, or its last job failed
+   * recently.
+   */
   readonly leased: boolean;
-  /** Coordinator time by which a deletion deadline wants its dead bytes gone. */
+  /** The coordinator's time by which a deletion deadline requires the object's dead bytes to be erased. */
   readonly rewriteBy: number | undefined;
-  /** With records of deleted streams, whose rules are gone: the time that deadlines give it from its commit. */
+  /**
+   * If the object holds records of deleted streams, whose settings are gone, an estimate of the length of their
+   * deletion deadline.
+   */
   readonly orphanedDeadline?: number;
   readonly liveRuns: number;
   readonly liveBytes: number;
-  /** What it would take with nothing but its live records: exactly its size as long as all of them live. */
+  /** The size that the object would have with only its live records. That equals `bytes` while none of them is dead. */
   readonly cleanBytes: number;
   /** The class that holds most of its live bytes. */
   readonly className: string;
-  /** Tracking of live runs that later snapshots replace. */
+  /** The bytes of tracking in live runs that later snapshots replace. */
   readonly supersededBytes: number;
-  /** Of the streams whose keys are compacted. The same instance for as long as they do not change. */
+  /** The parts of the object's keyed streams. Later views have the same instance until the object is read again. */
   readonly keyedParts: StreamParts;
-  /** Streams with live runs, ascending. A view may lack them unless it was asked for them. */
+  /** The ids of the streams with live runs, ascending. They may be missing unless the view was loaded `withStreams`. */
   readonly streamIds: Uint32Array | undefined;
 }
 
 export interface CompactionView {
-  /** Coordinator time of the view. */
+  /** The coordinator's time when the view was loaded. */
   readonly now: number;
-  /** By ascending time of commit. */
+  /** The objects, sorted by their commit time. */
   readonly objects: readonly ObjectFacts[];
   /** The shortest `deletionDeadline` of any stream. */
   readonly shortestDeadline?: number;
@@ -42,7 +48,7 @@ export interface CompactionView {
   readonly streams: number;
 }
 
-/** Share of an object that a rewrite would free. */
+/** Returns the share of an object that a rewrite would free. */
 export function dirtyRatioOf(object: Pick<ObjectFacts, 'bytes' | 'cleanBytes'>): number {
   return Math.max(0, 1 - object.cleanBytes / object.bytes);
 }
