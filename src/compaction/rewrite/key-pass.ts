@@ -1,8 +1,12 @@
-/** Walks over the keys of a stream's input runs, as often as the selection of the latest records asks for it. */
+/**
+ * Reads the keys of a stream's parents for `selectLatest`, which decides which records stay and may need several passes
+ * over them. A record's *ordinal* is its number among the records of those parents.
+ */
 import { viewOf } from '../../base/bytes.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../limits/limits.ts';
 import { FRAME_KIND } from '../../record/frame-format.ts';
 import { walkRecords } from '../../record/record-walk.ts';
+import type { Mutable } from '../../record/run-columns.ts';
 import { tombstoneDateOf } from '../../record/tombstone-date.ts';
 import { CHUNK_TYPE } from '../../segment/chunk-format.ts';
 import { chunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
@@ -13,33 +17,33 @@ import type { RewriteJob } from './rewrite-job.ts';
 import { corruptIn, framesOf, type Selection } from './run-rewriter.ts';
 import { runName } from '../common/tracking-runs.ts';
 
-/** A parent with the records of it that can be read. */
+/**
+ * A parent, with the ordinal of its first record and the range of its offsets that are neither trimmed nor truncated.
+ */
 interface VisibleParent {
   readonly run: LayoutRun;
   readonly parent: LayoutParent;
   readonly ordinal: number;
   readonly from: number;
   readonly to: number;
-  /** The commit time of its object if that keeps tombstones, or else `Infinity`. */
+  /** The commit time of the parent's object if that is compacted and holds tombstones, or else `Infinity`. */
   readonly compactedAt: number;
 }
 
-type MutableRecord = { -readonly [Field in keyof KeyedRecord]: KeyedRecord[Field] };
-
-/** With the ordinal of the first record in its chunk, and its own offset. */
+/** Receives a record, the ordinal of the first record in its chunk, and the record's offset. */
 type Visit = (record: KeyedRecord, chunkOrdinal: number, offset: number) => void;
 
 export type StreamSelectionOptions = Pick<KeySelectionOptions, 'index' | 'spill' | 'now' | 'tombstoneRetention'> &
   Pick<RewriteJob, 'compactedAt'>;
 
 export interface StreamSelection extends Selection {
-  /** Runs that keep a tombstone for a later job. */
+  /** The output runs that still hold a tombstone, which a later job must drop. */
   readonly withTombstones: ReadonlySet<LayoutRun>;
   /** The offset of the last tombstone that has expired. */
   readonly lastExpired: number | undefined;
 }
 
-/** `runs` are the stream's runs in the job whose keys are compared, in order. */
+/** Decides which records of a stream stay. `runs` are the stream's output runs whose keys are compared, in order. */
 export async function selectStream(
   reader: ParentReader,
   streamId: number,
@@ -64,7 +68,8 @@ export async function selectStream(
   const withTombstones = new Set<LayoutRun>();
   const datedChunks = new Map<number, number>();
   let walked: VisibleParent;
-  let [walkedChunk, walkedOffset] = [0, 0];
+  let walkedChunk = 0;
+  let walkedOffset = 0;
   let lastExpired: number | undefined;
   const pass = async (visit: (record: KeyedRecord) => void): Promise<void> => {
     const inChunk: Visit = (record, chunkOrdinal, offset) => {
@@ -85,7 +90,10 @@ export async function selectStream(
   return { kept, withTombstones, lastExpired, datedChunks, ordinalOf: (parent) => ordinals.get(runName(parent)) ?? 0 };
 }
 
-/** Shared by all walks, each of which is done with a chunk before it awaits the next. */
+/**
+ * The buffer for decompressed chunks. All jobs on this thread can share it, because each finishes with a chunk before
+ * it awaits anything.
+ */
 let bodyMemory: Uint8Array | undefined;
 
 async function walkParent(reader: ParentReader, streamId: number, visible: VisibleParent, visit: Visit): Promise<void> {
@@ -111,7 +119,7 @@ function walkChunk(
 ): void {
   const view = viewOf(body);
   const corrupt = corruptIn(chunk);
-  const keyed: MutableRecord = { ordinal: 0, key: body, isTombstone: false, timestamp: 0, compactedAt };
+  const keyed: Mutable<KeyedRecord> = { ordinal: 0, key: body, isTombstone: false, timestamp: 0, compactedAt };
   for (const { header, at, ordinal } of framesOf(chunk, view, firstOrdinal)) {
     if (header.kind !== FRAME_KIND.records) continue;
     const first = header.firstOffset + chunk.header.frameBase;
