@@ -104,6 +104,7 @@ function dyingRuns(state: State, stream: StreamRow, firstOffset: number): Trimme
 export function truncateStream(state: State, truncation: Truncation): Decision<void> {
   const { streamId, nextOffset, epoch } = truncation;
   const stream = findStreamRow(state, streamId);
+  if (epoch === stream.epoch && nextOffset === stream.nextOffset) return decide(undefined);
   checkTruncation(stream, truncation, stream.nextOffset, stream.epoch);
   return decide(undefined, { type: 'streamTruncated', streamId, nextOffset, epoch });
 }

@@ -40,10 +40,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
     source: `return job?.token === token && job.leaseUntil > state.now ? job : undefined;`,
     replacement: `return job?.token === token ? job : undefined;`,
     breaks: 'a job whose lease has ended commits nothing',
-    caughtBy: test(
-      'coordinator/embedded-coordinator',
-      'a lease ends by the clock: then others may claim, and the old token is worth nothing',
-    ),
+    caughtBy: test('coordinator/embedded-coordinator', 'a lease ends by the clock: then others may lease the inputs'),
   },
   {
     name: 'reservation committed after its deadline',
@@ -92,7 +89,7 @@ export const COORDINATOR_BUGS: readonly PlantedBug[] = [
     source: `return lastPublished?.publishingId === previousId;`,
     replacement: `return lastPublished === undefined || previousId !== undefined;`,
     breaks: 'of two processes that publish under one name, each id is there once',
-    caughtBy: test(CONTRACT, 'a claim from behind where its publisher is says that somebody else has published'),
+    caughtBy: test(CONTRACT, 'a pending id from behind where its publisher is says that somebody else has published'),
   },
   {
     name: 'epoch fence dropped on truncation',

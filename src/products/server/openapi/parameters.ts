@@ -241,6 +241,7 @@ export const FEED_RANGE: Schemas = {
       '`Millrace-Skipped` covers the first 8 MiB of a page, and a trailer of that name adds later gaps. With an ' +
       'explicit `skip`, a longer page ends before any later gap.',
   },
+  limit: LIMIT,
   reading: {
     ...string(
       "For a client that begins at `first` and resumes by position: the feed's `nextPosition` at that time, a dot " +
@@ -250,7 +251,6 @@ export const FEED_RANGE: Schemas = {
     ),
     pattern: String.raw`^\d{1,15}\.[\w-]{1,64}$`,
   },
-  limit: LIMIT,
 };
 
 export const FEED_FOLLOW: Schemas = {
