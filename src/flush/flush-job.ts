@@ -56,8 +56,8 @@ export interface FlushJob {
   /** Only with `relative`, after a refused commit: the runs to write again. All other records are left out. */
   readonly kept?: KeptRuns | undefined;
   /**
-   * Whether the job writes the segment in small pieces, so that writes of the WAL get the disk in between. The
-   * scheduler asks for that while appends are few.
+   * Whether the job writes the segment in many small writes, so that the WAL gets the disk in between. The scheduler
+   * asks for that while appends are few.
    */
   readonly gentle: boolean;
   /** If the segment is no larger than this, the job also returns its bytes as `copy`. By default it never does. */
@@ -86,7 +86,10 @@ export interface FlushedSegment {
   readonly truncations: readonly (StreamTruncation & { readonly streamId: number })[];
 }
 
-/** Writes the segment, and calls `pause` between the chunks of a run. If it rejects, it leaves no object behind. */
+/**
+ * Writes the segment, and calls `pause` between the chunks of a run, so that the caller can let other threads use the
+ * processor. If it rejects, it leaves no object behind.
+ */
 export async function runFlushJob(job: FlushJob, objects: ObjectStore, pause?: () => void): Promise<FlushedSegment> {
   const { bytes, groups } = framesOf(job);
   const view = viewOf(bytes);

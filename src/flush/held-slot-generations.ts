@@ -1,12 +1,11 @@
 /**
  * Holds back a slot generation with many streams until the next one is sealed, so that the pair becomes one segment.
- * Every run costs a chunk, an entry in the footer and a row in the manifest, and two slot generations with the same
- * streams make half as many runs together. The WAL keeps the held records durable in the meantime.
+ * Every run costs a chunk, an entry in the segment's footer and a row in the manifest. If two slot generations have the
+ * same streams, one segment for both has half as many runs as a segment for each. The WAL keeps the held records
+ * durable in the meantime.
  *
- * Only the store's own lane forms pairs, and only if its ring has at least four slots, so that two remain for appends.
- * Under a memory budget, only a store without the option `objects` does, because an outage would find two slots already
- * taken. A slot with a tracking snapshot is always the last in its segment, because the snapshot describes the state at
- * the end of that slot.
+ * A ring needs at least four slots for this, so that two remain for appends. The caller,
+ * `src/store/writer/local-writer.ts`, has further conditions, and may flush a held slot generation alone at any time.
  */
 import { HELD_SLOTS_MIN, HELD_STREAMS_MAX } from '../limits/limits.ts';
 import type { SealedSlot } from '../ring/producer.ts';

@@ -89,9 +89,9 @@ export class InlineFlushes {
   }
 
   /**
-   * Notes that the commit of `key` succeeded. The next inline commit tells the coordinator, which may then forget its
-   * record of this one. It must not be called after a failure, because that record may be the only evidence of whether
-   * a failover of the database has undone the commit.
+   * Notes that the commit of `key` succeeded. The coordinator remembers each commit, so that it can answer a
+   * repetition. The next inline commit tells it that it may forget this one. Do not call this after a failed commit:
+   * only what the coordinator remembers may show whether that commit survived a failover of the database.
    */
   answered(key: string): void {
     if (isInlineKey(key)) this.#answeredKey = key;

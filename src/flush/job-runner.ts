@@ -1,4 +1,7 @@
-/** The interface through which flush jobs are run. A store uses worker threads, and a simulation runs them in place. */
+/**
+ * The interface through which flush jobs are run. A store runs them on worker threads, and simulation tests on the
+ * calling thread.
+ */
 import type { ErrorData } from '../errors/millrace-error.ts';
 import type { RequestTally } from '../object/request-tally.ts';
 import type { FlushedSegment, FlushJob } from './flush-job.ts';
@@ -6,8 +9,8 @@ import type { SerializedSegment } from './segment-message.ts';
 
 export interface JobRunner {
   /**
-   * Runs the job. `brief` says that the store is opening or closing, so starting a thread for this one job may not be
-   * worth its cost.
+   * Runs the job. `brief` says that few jobs will follow, as when the store is opening or closing, so starting a thread
+   * for this one job may not be worth its cost.
    */
   flush(job: FlushJob, brief: boolean): Promise<FlushedSegment | SerializedSegment>;
   close(): Promise<void>;

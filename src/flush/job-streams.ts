@@ -12,9 +12,15 @@ import { visitFrames } from './slot-frames.ts';
 
 type Ring = Pick<FlushJob, 'ring' | 'geometry'>;
 
-/** Up to this many settings are all sent to the worker, which costs less than walking the frames to select some. */
+/**
+ * If at most this many streams have a compression setting, the job gets them all. That costs less than walking the
+ * frames to find which it needs.
+ */
 const CODECS_SENT_WHOLE = 256;
-/** Each query waits for any write of the manifest that is under way, so this many are sent concurrently. */
+/**
+ * This many log starts are queried at once. A query waits for any write of the manifest that is under way, and
+ * concurrent queries share that wait.
+ */
 const QUERIES_AT_ONCE = 1_024;
 const QUERY_WORK = 4;
 

@@ -1,7 +1,7 @@
 /**
  * Commits the atomic batches in a diskless store's slot generation. The coordinator *judges* each batch: it checks the
- * batch's conditions, and accepts or refuses it as a whole. A batch's records get runs of their own, so that a refusal
- * affects no other records.
+ * batch's *conditions*, such as the next offset that it expects a stream to have, and accepts or refuses it as a whole.
+ * A batch's records get runs of their own, so that a refusal affects no other records.
  */
 import { assert, required } from '../base/assert.ts';
 import { inSlices, mapped, type Sliced, visit } from '../base/slices.ts';
@@ -25,7 +25,7 @@ export interface LocalBatch {
   readonly isJudged: boolean;
   /**
    * Called before each attempt to commit the batch. It resolves once the consumer offsets that were stored before the
-   * batch have reached the coordinator, so that they cannot overwrite the batch's own.
+   * batch have reached the coordinator, so that they cannot overwrite the consumer offsets in the batch.
    */
   prepare(): Promise<void> | undefined;
   judged(answer: BatchAnswer): void;
@@ -48,8 +48,9 @@ export function* splitsOf(batches: readonly LocalBatch[]): Sliced<Map<number, nu
  * Commits an object with its batches, and tells each batch whether it was accepted. `runs` are the runs of `commit` as
  * the job wrote them, with their local offsets.
  *
- * In the returned answer, a run is `refused` only if a conflict between publishers means that it must be flushed again.
- * A batch that was refused because it follows such a run is not told anything, and is tried again with that run.
+ * In the returned answer, `refused` marks only the runs that must be flushed again: those whose publisher another
+ * process has used, and the later runs of their streams. A batch that was refused for following such a run gets no call
+ * of `judged`, and is tried again with that run. Any other refusal of a batch is final, so its runs are not marked.
  */
 export async function commitLocalBatches(
   coordinator: Pick<Coordinator, 'commitBatches'>,
@@ -76,7 +77,8 @@ export async function commitLocalBatches(
 
 /**
  * Lists the batches in the order in which they were appended, with the index of each in that list. A run of ordinary
- * appends that precedes a batch of its stream becomes a batch without conditions, so that it keeps its place.
+ * appends that precedes a batch of its stream becomes a batch without conditions, so that the coordinator gives it
+ * offsets before that batch.
  */
 function* inLogOrder(
   runs: readonly FlushedRun[],

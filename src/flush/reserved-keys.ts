@@ -3,7 +3,8 @@ import type { Clock } from '../base/clock.ts';
 import type { Reservation } from '../coordinator/coordinator.ts';
 
 /**
- * Unused keys are discarded at this age. A reservation lasts an hour, so an upload always has the rest of that hour.
+ * Unused keys are discarded this many milliseconds after their reservation. A reservation lasts an hour by default, so
+ * a flush has at least 50 minutes to write and commit its object.
  */
 const KEYS_AGE_MAX = 600_000;
 
@@ -12,8 +13,8 @@ export class ReservedKeys {
   readonly #clock: Clock;
   readonly #keys: string[] = [];
   /**
-   * When the keys were reserved, by both clocks. The monotonic clock alone would miss a suspended machine or a jump of
-   * the wall clock, either of which can make the reservation expire.
+   * When the keys were reserved, by the monotonic clock and the wall clock. The monotonic clock alone would miss a
+   * suspended machine or a jump of the wall clock, either of which can make the reservation expire.
    */
   #reservedAt = { monotonic: 0, wall: 0 };
   #reserving: Promise<void> | undefined;

@@ -7,22 +7,25 @@
  * A flush takes these steps:
  *
  * 1. `FlushScheduler.add` waits until the blocks are durable, and takes an object key that the coordinator has
- * reserved.
+ *    reserved.
  * 2. A *job* (`flush-job.ts`), usually on a worker thread, groups the frames by stream (`slot-frames.ts`), applies
- * truncations (`stream-frames.ts`), and writes the runs (`run-writer.ts`).
+ *    truncations (`stream-frames.ts`), and writes the runs (`run-writer.ts`).
  * 3. The scheduler commits the segment to the coordinator.
  * 4. It calls `committed`, and the lane frees the slot.
  *
  * Jobs run concurrently, but commits happen in the order in which slots were added. A slot is freed only after its
- * commit, so with a WAL a crash at any step leaves the records in the WAL or in a committed segment. During an outage,
- * each step is retried. Any other failure stops all further commits.
+ * commit, so with a WAL a crash at any step leaves the records in the WAL or in a committed segment. During an
+ * *outage*, in which the coordinator or the object store is unavailable, each step is retried. Any other failure stops
+ * all further commits.
  *
- * A run stores tracking either as a *delta*, which has only changes, or as a *snapshot* of the whole state.
+ * A run stores tracking either as a *delta*, which has only changes, or as a *snapshot* of the whole state. A feed's
+ * *index* is a hidden stream, whose records are called *pages* and map the feed's positions to the user's records.
  *
  * In a diskless store, the coordinator assigns offsets at the commit. Until then, frames have *local* offsets that this
- * process counts, and runs are *relative*: they count from 0. The commit also carries atomic batches, and *pending
- * ids*, the publishing ids of the uncommitted records. If another process has used the same publisher, the coordinator
- * refuses the run, and the records that are not duplicates are flushed again.
+ * process counts, and runs are *relative*: they count from 0. The commit also carries *pending ids*, the publishing ids
+ * of the uncommitted records, and *atomic batches*: groups of appends and consumer offsets that take effect together or
+ * not at all. If another process has used the same publisher, the coordinator refuses the run, and the records that are
+ * not duplicates are flushed again.
  *
  * `Sliced` functions yield estimates of their work in microseconds (`_WORK`), so that the caller can let the event loop
  * run.
@@ -65,7 +68,10 @@ const RETRY_MAX = 10_000;
 const SHORTAGE_RETRY_MAX = 500;
 /** If a worker thread dies, its job is run again on another. The flush fails once this many workers have died on it. */
 const WORKERS_MAX = 3;
-/** After this many refused commits, the flush pauses before each try, so that the competing process can finish. */
+/**
+ * Once this many commits of a flush have had runs refused, the flush pauses before each try, so that the other process
+ * that uses the same publisher can finish.
+ */
 const REFUSALS_UNPAUSED = 4;
 /** The checksum in a commit that has atomic batches but no records, and therefore no object. */
 const NO_CHECKSUM = '0'.repeat(16);
@@ -116,7 +122,9 @@ export interface FlushOptions {
     answer: CommitAnswer | undefined,
     lane: FlushLane,
   ) => unknown;
-  /** May return a promise that the commit of these runs waits for. Compaction uses it to slow flushes down. */
+  /**
+   * May return a promise that the commit of these runs waits for. That slows flushes down while merges are far behind.
+   */
   readonly admit?: ((runs: readonly SegmentRun[]) => Promise<void> | undefined) | undefined;
   /** Stores small segments in PostgreSQL. Without it, every segment goes to the object store. */
   readonly inline?: InlineFlushes | undefined;
@@ -149,7 +157,10 @@ export interface FlushCounters {
 }
 
 export class FlushScheduler {
-  /** The ids of the streams that have had records committed. Each pass of retention clears the set. */
+  /**
+   * The ids of the streams that have had records committed. `src/deletion` clears the set each time it checks which
+   * streams to trim.
+   */
   readonly grown: Set<number> = new Set();
   readonly counters: FlushCounters = {
     segments: 0,
@@ -170,8 +181,8 @@ export class FlushScheduler {
   /** Set by `hurry`. From then on, an outage fails the flush instead of being waited out. */
   #hurried = false;
   /**
-   * How long a flush keeps retrying while the process lacks file descriptors or cannot load a module. The time is
-   * limited only for `open` and `close`, which must not wait for ever.
+   * How long a flush keeps retrying while the process lacks file descriptors or cannot load a module. `limitShortage`
+   * limits it for callers that must not wait for ever, such as `open` and `close`.
    */
   #shortagePatience = Infinity;
   readonly #hurry = new Signal();
@@ -226,7 +237,8 @@ export class FlushScheduler {
     slotGenerations: readonly SealedSlot[],
     snapshots: ReadonlyMap<number, FlushJob['snapshots']>,
   ): void {
-    // The lookups run one at a time. Concurrent ones would each add their work to every turn of the event loop.
+    // The lookups of log starts run one at a time. Concurrent ones would each add their work to every turn of the event
+    // loop.
     const lookups = new Turns();
     for (const slot of slotGenerations) {
       const slots = [slot];
@@ -243,7 +255,10 @@ export class FlushScheduler {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Stops waiting out outages. A pause between retries ends at once, and the next attempt is the last. */
+  /**
+   * Stops waiting out outages. A pause between retries ends at once, and the next attempt is the last. Only a failure
+   * to get file descriptors or to load a module is still retried, for a limited time.
+   */
   hurry(): void {
     this.#hurried = true;
     this.limitShortage();

@@ -21,7 +21,10 @@ export interface SettledFrames {
    * may have too many frames to create an object for each.
    */
   readonly frames: readonly number[];
-  /** For each frame that a truncation shortened, by position, the offset at which it now ends. It may be absent. */
+  /**
+   * For each frame that a truncation shortened, by position, the offset at which it now ends. The map is absent if the
+   * frames hold no truncation.
+   */
   readonly truncatedAt?: ReadonlyMap<number, number> | undefined;
   /** Whether the stream is the index of a feed. */
   readonly hasPages?: boolean;

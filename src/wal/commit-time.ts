@@ -1,18 +1,20 @@
 /**
- * Estimates how long a small commit takes. An appending thread uses the estimate to decide whether to close a block
- * early, while it is still appending. Any faster commit lowers the estimate, but only a small one can raise it.
+ * Estimates how long a small commit takes. In a burst of appends, a thread may close a block early, so that the WAL
+ * worker writes it while the burst goes on. It does so only once the burst has lasted as long as this estimate. A
+ * commit of any size that is faster than the estimate lowers it, but only a small commit can raise it.
  */
 import { BLOCK_BYTES_OFFERED } from '../limits/limits.ts';
 
-/** A commit is small up to this size, which is twice that of a block that an appending thread closes early. */
+/** A commit is small up to this size, which is twice the size from which a block may be closed early. */
 const SMALL_BYTES: number = 2 * BLOCK_BYTES_OFFERED;
 /** One commit raises the estimate by at most this factor, since a flush may have slowed just that commit. */
 const GROWTH_MAX = 1.25;
 
 export class CommitTime {
   /**
-   * In milliseconds. Too high is better than too low. A thread that closes a block too early splits its pending appends
-   * in two, and each half then waits for the commits of both. With commits of 5 ms, that cost an eighth of the rate.
+   * In milliseconds. Too high is better than too low. Closing a block too early splits the appends in flight into two
+   * groups that take turns, so each waits for the other's commit before its own. With commits of 5 ms, that cost an
+   * eighth of the append rate.
    */
   estimate: number = Infinity;
 

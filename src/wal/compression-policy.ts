@@ -1,17 +1,21 @@
 /**
  * Decides when a lane's blocks are compressed before they are written: while there is a backlog, the disk is slow and
  * the data shrinks. The compressor then prepares the next write while the WAL worker waits for the previous one. With 1
- * KiB JSON records and 4,096 appends in flight, that gives 1.46 times the rate for the same CPU time, and takes 25 MiB.
+ * KiB JSON records and 4,096 appends in flight, compression gives 1.46 times the append rate for the same CPU time, and
+ * takes 25 MiB of memory.
  *
- * The disk is compared with two fixed speeds. If the flush *reuses* the compressed pieces as chunks, compression only
- * moves work to another thread, and pays until the disk outruns that thread. If the flush has to *repeat* the
- * compression, it costs CPU time, and pays only on a much slower disk.
+ * The disk counts as slow below one of two fixed speeds. If the flush *reuses* the compressed pieces as chunks,
+ * compression only moves work to another thread, and pays unless the disk is faster than that thread. If the flush has
+ * to *repeat* the compression, as it must for pieces that are small or mix streams, the CPU does the work twice. That
+ * pays only on a much slower disk.
  *
  * These designs were rejected:
  *
- * - Timing the compressor and the disk's idle share starts late and gives up early on busy processors.
+ * - Measuring the compressor's speed and the disk's idle time, instead of using fixed speeds. On busy processors,
+ *   compression then starts too late and ends too soon.
  * - Trying compression under every backlog costs the 25 MiB and some throughput on fast disks and with many streams.
- * - Compressing in the flush pool makes every acknowledgement wait for a thread that may be busy with a flush.
+ * - Compressing on the threads that run flushes makes every acknowledgement wait for a thread that may be busy with a
+ *   flush.
  */
 import { GIB, KIB, MIB } from '../limits/limits.ts';
 
@@ -23,8 +27,8 @@ const SHALLOW_WRITES = 8;
 /** The disk's speed is the best of this many recent samples, since a flush or a busy processor only slows writes. */
 const SAMPLES = 4;
 /**
- * More samples count if the flush would repeat the compression. A brief slowdown must not start that extra work, which
- * would make a busy moment worse.
+ * For the comparison with `SLOW_REPEATED`, the disk's speed is the best of this many samples instead. A brief slowdown
+ * must not start compression that the flush repeats, which would make a busy moment worse.
  */
 const SAMPLES_REPEATED = 32;
 /** A sample times consecutive large writes until they add up to this size. */

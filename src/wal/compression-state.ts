@@ -9,7 +9,7 @@ export type WalCompression = (typeof WAL_COMPRESSION_MODES)[number];
 
 /** How much of the WAL was compressed since the store was opened. */
 export interface WalCompressionStats {
-  /** As `wal.compression`. */
+  /** The value of the option `wal.compression`. */
   readonly mode: WalCompression;
   /** Whether the latest write was compressed. */
   readonly active: boolean;

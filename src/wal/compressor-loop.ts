@@ -4,7 +4,7 @@ import { Doorbell } from '../ring/doorbell.ts';
 import { type CompressedLane, Compressor } from './compressor.ts';
 import type { CompressorWorkerData } from './messages.ts';
 
-/** In the mode `auto`, the thread ends after this many idle milliseconds, as the workers of the pools do. */
+/** In the mode `auto`, the thread ends after this many idle milliseconds. */
 const IDLE_TIMEOUT = 30_000;
 
 /** Runs the loop. `receive` returns the next lane that the store has sent to this thread, if one is waiting. */

@@ -1,8 +1,8 @@
 /**
- * Overwrites with zeros the parts of the slot files that recovery no longer needs, so that removed records are gone by
- * their deletion deadline. The WAL worker erases in steps between its commits, so erasure needs no lock. No file
- * records what is erased, so the first erasure after each opening reads all slot files to find what is left.
- * `src/deletion/wal` decides when to erase.
+ * Overwrites with zeros the parts of the slot files that recovery no longer needs, because a stream's *deletion
+ * deadline* limits how long its removed records may stay on any disk. The WAL worker erases in steps between its
+ * commits, so erasure needs no lock. No file records what is erased, so the first erasure after each opening reads all
+ * slot files to find what is left. `src/deletion/wal` decides when to erase.
  *
  * These designs were rejected:
  *
@@ -142,8 +142,9 @@ export class SlotEraser {
     const path = this.#pathOf(lane, slotIndex);
     const served = this.#writerOf(lane.lane)?.handleOf(slotIndex);
     try {
-      // Open an idle lane's file only for this step. The writer may open it before the next step, and closing a second
-      // handle then would stop the check that the file has not been moved or deleted.
+      // If the WAL writer does not serve the lane, open the file only for this step. The file system watches an open
+      // file's path to detect a move or deletion, until any handle for that path is closed. A handle that was kept for
+      // later steps could thus end the watch after the writer has opened the file too.
       const file = served?.file ?? this.#fileSystem.openSync(path, { access: 'write' });
       try {
         if (lane.rewrites !== true && holds(file, position, content)) return;

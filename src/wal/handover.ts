@@ -1,7 +1,7 @@
 /**
- * The WAL worker's side of compression for one lane. When the policy says so, it *hands the lane over* to the
- * compressor thread. The worker then writes only blocks that the compressor has *passed on*, compressed or not, until
- * it takes the lane back.
+ * The WAL worker's side of compression for one lane. When compression should begin (see `CompressionPolicy`), it *hands
+ * the lane over* to the compressor thread. The worker then writes only blocks that the compressor has *passed on*,
+ * compressed or not, until it takes the lane back.
  */
 import { BLOCK_HEADER_BYTES, blockBytes, blockSequenceAt, payloadBytesAt } from '../ring/block-format.ts';
 import { CompressedAreas } from '../ring/compressed-areas.ts';
@@ -77,7 +77,7 @@ export class Handover {
     const isBack = this.#state === 'returning' && !words.busy;
     this.#passed = words.nextBlock;
     if (isBack) this.#state = 'own';
-    // The compressor may have passed on blocks that were closed after the caller looked.
+    // The compressor may have passed on blocks that were closed after the caller read `closed`.
     return isBack ? closed : Math.min(this.#passed, closed);
   }
 

@@ -3,7 +3,7 @@ import type { FileSystem } from '../base/file-system.ts';
 import type { LaneStart } from '../ring/producer.ts';
 import { parseSlotFileName } from './slot-files.ts';
 
-/** The lane of the store's own thread. */
+/** The lane of the thread that opened the store. */
 export const LANE = 0;
 
 /** Lists the slot indexes that have a file, by lane. It covers only the lanes of producer threads, not `LANE`. */

@@ -4,8 +4,8 @@
  * blocks, and the next power loss would leave a gap before acknowledged records. All earlier writes were synced before
  * the last one began.
  *
- * Rewriting the whole log would slow every opening after a kill, and protect nothing more. Flushing before the first
- * append would make `open()` wait for the object store.
+ * Rewriting the whole log would slow every opening after a kill, and protect nothing more. Flushing the recovered
+ * records instead would make `open()` wait for the object store.
  */
 import { join } from 'node:path';
 import { writeWhole } from '../base/whole-file.ts';

@@ -1,11 +1,12 @@
 /**
- * Decides which of the valid blocks in a lane's files form its log, by applying `BLOCK_TABLE` at each position where
- * the next block is expected, or *due*. It does no I/O.
+ * Decides which of the valid blocks in a lane's files form its log, by applying the rules in `BLOCK_TABLE` at each
+ * position where the next block is expected, or *due*. It does no I/O.
  *
  * The walk must tell a torn write, which it drops, from corruption of acknowledged blocks, which it reports. An invalid
  * block is corrupt if a valid block's write start lies after it, because it was durable before that write began.
  * Recording the durable position elsewhere would cost a second sync for each write. Failing whenever a valid block
- * follows an invalid one would refuse to open after an ordinary power loss.
+ * follows an invalid one would refuse to open after an ordinary power loss, because the pages of one write can reach
+ * the disk in any order.
  */
 import { type Sliced, visit } from '../base/slices.ts';
 import { blockBytes } from '../ring/block-format.ts';
@@ -13,7 +14,7 @@ import { FIRST_BLOCK_POSITION } from '../ring/geometry.ts';
 import { BLOCK_TABLE, type BlockFacts, decide, LOG_ENDS } from './recovery-table.ts';
 import type { FoundBlock } from './scan.ts';
 
-/** Rough costs in microseconds, by which sliced work decides when to let the event loop run. */
+/** Roughly the microseconds spent on one item of a list, and on one decision by `BLOCK_TABLE`. */
 export const LIST_ITEM_WORK = 0.25;
 const DECISION_WORK = 2;
 
@@ -40,15 +41,15 @@ export interface LogWalk {
   /** The blocks of the log, in order. */
   readonly blocks: readonly FoundBlock[];
   readonly corruptions: readonly Corruption[];
-  /** Label of the row that ended the log. */
+  /** The label of the rule in `BLOCK_TABLE` that ended the log. */
   readonly endedBy: string;
 }
 
 /**
  * Groups the blocks of each slot into the slot generations after `flushed`, oldest first. A slot generation that left
  * no valid block is listed as empty. Only the newest slot generation of each slot counts. A block is also dropped if a
- * newer slot generation has the same or a lower block sequence. Such a block is the remnant of a torn write, after
- * which the lane used its sequence again.
+ * newer slot generation has a block with the same or a lower block sequence. The dropped block is the remnant of a torn
+ * write, after which the lane used its block sequence again.
  */
 export function slotGenerationsOf(slots: readonly (readonly FoundBlock[])[], flushed: number): SlotGeneration[] {
   const bySequence = new Map<number, readonly FoundBlock[]>();
@@ -125,7 +126,8 @@ interface Place {
 }
 
 /**
- * The getters run only if a rule needs them, because most blocks are valid and the search for proof takes linear time.
+ * Collects the facts that `BLOCK_TABLE` tests. Two are getters, because a valid block needs neither, and
+ * `durableBehind` may search all blocks of the slot generation.
  */
 function factsAt({ slotGeneration, next, complete, here, position, due }: Place): BlockFacts {
   return {

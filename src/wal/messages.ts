@@ -13,7 +13,10 @@ export interface WalWorkerData {
   readonly lanes: readonly LaneAssignment[];
   /** Without this state, no block is compressed. */
   readonly compression?: CompressionState | undefined;
-  /** Whether this worker is reused, and the store that it served before had the same ring and no other. */
+  /**
+   * Whether this worker has served another store before, whose only ring this store now reuses. The worker then skips
+   * the garbage collection with which it frees a previous store's rings.
+   */
   readonly isSameRing?: boolean;
 }
 
@@ -68,5 +71,5 @@ export type WalReply =
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */
   | { readonly type: 'stopped' }
-  /** This follows `stopped`, and says that the worker waits for the `WalWorkerData` of another store. */
+  /** This follows `stopped`, and says that the worker can be reused: it waits for another store's `WalWorkerData`. */
   | { readonly type: 'idle' };

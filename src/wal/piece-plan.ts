@@ -28,9 +28,9 @@ export function planPieces(view: DataView, from: number, to: number): PlannedPie
     let largeEnd = -1;
     for (const at of positions) {
       const frameBytes = view.getUint32(at + FRAME_FIELD.frameBytes, true);
-      // Start a new piece between two adjacent frames of at least `SMALL_CHUNK_BYTES`. A stream with `compression:
-      // 'lz4'` writes such frames, and wants a chunk for each. Other streams seldom write them, and lose only a little
-      // compression.
+      // Start a new piece between two adjacent frames of at least `SMALL_CHUNK_BYTES`. A stream with the setting
+      // `compression: 'lz4'` ends its frames at that size, so that each can become a small chunk, which is quick to
+      // read. Other streams seldom write such frames, and lose only a little compression.
       const isDivided = at === largeEnd && frameBytes >= SMALL_CHUNK_BYTES;
       if (frameBytes >= SMALL_CHUNK_BYTES) largeEnd = at + frameBytes;
       if (piece === undefined || isDivided || piece.bytes + frameBytes > CHUNK_RAW_BYTES_TARGET) {

@@ -18,7 +18,7 @@ export interface RecoveredFrame {
  */
 export class RecoveredFrames implements Iterable<RecoveredFrame> {
   length: number = 0;
-  /** The number of records in the frames, without the entries of feeds' indexes. */
+  /** The number of records in the frames, without the internal records in which feeds store their indexes. */
   records: number = 0;
   readonly #view: DataView;
   /** Two numbers for each frame: its slot sequence, and its index in the ring. */

@@ -1,8 +1,7 @@
 /**
  * Recovers a lane: reads its slot files into the ring, finds the log in them, and returns the unflushed slot
  * generations for the caller to flush. It changes no file, so a recovery that is killed or repeated gives the same
- * result. Functions that return `Sliced` yield their rough cost in microseconds, so that the caller can let the event
- * loop run in between.
+ * result.
  */
 import { join } from 'node:path';
 import { messageOf } from '../base/any-error.ts';
@@ -33,11 +32,12 @@ import { fitsHeader, isSoundHeader, readSlotHeader, SLOT_VERSION_GROWING, writeS
 const READ_BYTES: number = 8 * MIB;
 /** Recovery reads this many files at once, which is the default size of libuv's thread pool. */
 const FILES_AT_ONCE = 4;
-/** The walk over a block yields after this many frames, because the block of an atomic batch may fill a whole slot. */
+/** The walk over a block yields after this many frames, because a single block may fill a whole slot. */
 const FRAMES_AT_ONCE = 256;
 /**
- * Each power loss that tears the first write of a slot generation uses up one slot sequence. A header that is more than
- * this many ahead of the newest valid slot generation cannot be explained that way, and is ignored as corrupt.
+ * Each power loss that tears the first write of a slot generation uses up one slot sequence (see `nextSlotGeneration`).
+ * A block header whose slot sequence is more than this many ahead of the newest valid slot generation cannot be
+ * explained that way, and is ignored as corrupt.
  */
 const TORN_SLOT_GENERATIONS_MAX: number = 2 ** 20;
 
@@ -46,7 +46,10 @@ export interface RecoveryInput extends LanePlace {
   readonly ring: SharedArrayBuffer;
   /** The last slot generation that the coordinator has as flushed, and its last block. Both are -1 if none is. */
   readonly flushed: LaneStart;
-  /** Returns the end and the epoch that the coordinator has for a stream, or `undefined` if the stream was deleted. */
+  /**
+   * Returns the next offset and the epoch that the coordinator has for a stream, or `undefined` if the stream was
+   * deleted.
+   */
   readonly stored: (streamId: number) => StreamPosition | undefined;
   /** Where the lane resumes, if it has a valid shutdown marker. Recovery then reads only the files' headers. */
   readonly clean?: LaneStart | undefined;
@@ -62,9 +65,9 @@ export interface StreamPosition {
   readonly epoch: number;
 }
 
-/** What opening found in a log. */
+/** What recovery found in a lane's log when the store was opened. */
 export interface RecoveryReport {
-  /** The lane of the log. Lane 0 is that of the store's own thread. */
+  /** The lane of the log. Lane 0 is that of the thread that opened the store. */
   readonly lane: number;
   /** Blocks that were read. */
   readonly blocks: number;
@@ -72,7 +75,7 @@ export interface RecoveryReport {
   readonly frames: number;
   /** User records in those blocks that no segment held. */
   readonly records: number;
-  /** Label of the row in the decision table that ended the log. */
+  /** The label of the recovery rule that ended the log (see `docs/internals/recovery-rules.md`). */
   readonly endedBy: string;
   /** What a salvage skipped. */
   readonly damages: readonly Corruption[];
@@ -159,8 +162,8 @@ function nextSlotGeneration(
   oldest: SealedSlot | undefined,
   geometry: RingGeometry,
 ): number {
-  // The lane cannot have reused the slot of the oldest unflushed slot generation. So a header that names a slot
-  // sequence a whole ring later, or more, is corrupt.
+  // The lane cannot have reused the slot of the oldest unflushed slot generation. So a block header is corrupt if its
+  // slot sequence is `geometry.slots` or more ahead of that one.
   const most = oldest === undefined ? newest + TORN_SLOT_GENERATIONS_MAX : oldest.slotSequence + geometry.slots - 1;
   const torn = slots.flatMap(({ torn }) => torn).filter((slotSequence) => slotSequence <= most);
   return torn.reduce((last, slotSequence) => Math.max(last, slotSequence), newest) + 1;
@@ -201,8 +204,8 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const base = slotBase(input.geometry, slotIndex);
   const image = new Uint8Array(input.ring, base, input.geometry.slotBytes);
   const stat = input.fileSystem.statSync(path);
-  // The ring records how much of each slot's memory is in use. A salvage may write anywhere, so it counts the whole
-  // slot.
+  // Record how much of the slot's memory is written, because that part must be zeroed before another store reuses the
+  // ring. A salvage may write anywhere, so it counts the whole slot.
   const words = new LaneWords(input.ring);
   words.touch(slotIndex, input.salvage || input.readsAll === true ? image.length : PAGE_BYTES);
   const row = decide(FILE_TABLE, await readInto(input, path, stat, slotIndex, image, earlier));
@@ -223,7 +226,10 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   return { blocks, torn: [...torn].filter(isHere), usable };
 }
 
-/** Puts a valid header into the image of an unusable file, because the file's header is later written from the ring. */
+/**
+ * Puts a valid header into the image of an unusable file, because `rebuildSlotFiles` later replaces the file with that
+ * image.
+ */
 function restoreHeader({ lane, storeId, geometry }: RecoveryInput, slotIndex: number, image: Uint8Array): void {
   image.fill(0, 0, PAGE_BYTES);
   const { slots, slotBytes } = geometry;

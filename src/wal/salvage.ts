@@ -95,8 +95,9 @@ export class Salvage {
   /**
    * Writes a `lost` frame for the offsets [`from`, `to`) of a stream, or returns `undefined` if no region has room. A
    * `lost` frame is smaller than any frame with a record, so room runs out only if more is missing than the corrupt
-   * regions could have held. `epoch` must be the stream's epoch at `from`. With a lower one, the flush would count as
-   * outdated if the slot generation has no other frame of the stream.
+   * regions could have held. `epoch` must be the stream's epoch at `from`. If the slot generation has no other frame of
+   * the stream, the flushed run gets this epoch, and the coordinator refuses a run whose epoch is lower than the
+   * stream's.
    */
   cover(streamId: number, from: number, to: number, epoch: number): RecoveredFrame | undefined {
     const offsetSpan = to - from;

@@ -22,7 +22,10 @@ const EMPTY_PAGE_WORK = 0.25;
 
 /** A block whose checksum holds and whose header names the place it lies at. */
 export interface FoundBlock {
-  /** The block's format version. The scan also finds blocks of future versions, which keep the same checksum. */
+  /**
+   * The block's format version. The scan also finds blocks of future versions, which must compute their checksum in the
+   * same way, so that recovery can report them as too new.
+   */
   readonly version: number;
   readonly slotSequence: number;
   readonly blockSequence: number;

@@ -4,8 +4,9 @@
  * marker before the lane's next write. If that removal is lost, the marker is *stale*. So a marker counts only while
  * the place of that next write is untouched, and no acknowledged record depends on the removal.
  *
- * Checking only the first blocks, without a marker, would be unsafe: a torn write can leave an old block before a new
- * one. A flag in the manifest would cost the same sync, and couple the coordinator to the WAL.
+ * Without a marker, it would be unsafe to skip a file just because its first block is flushed: a torn write can leave
+ * that old block in front of new ones. A flag in the manifest would cost a sync just as the marker does, and couple the
+ * coordinator to the WAL.
  *
  * ```
  *   0 magic u32 "MRCL"
@@ -56,7 +57,7 @@ export function isShutdownMarkerName(name: string): boolean {
   return /^lane-\d{3}\.clean$/.test(name);
 }
 
-/** Writes the marker whole and durably. Nothing may be written to the lane's log afterwards. */
+/** Writes the marker whole and durably. The lane must not write again until `takeShutdownMarker` has removed it. */
 export function writeShutdownMarker(
   { fileSystem, directory, storeId, lane }: LanePlace,
   marker: ShutdownMarker,
@@ -107,8 +108,9 @@ export function watchShutdownMarker(place: LanePlace, flushed: LaneStart): (() =
 }
 
 /**
- * Whether the lane has written since its marker. It acknowledges nothing before the first block of the slot generation
- * `start` is durable, so only a salvage searches more than that slot's file.
+ * Whether the lane has written since its marker. Its first write goes to the file of the slot generation `start`, and
+ * is durable before any append is acknowledged. So it is enough to search that file. A salvage searches all files,
+ * because that one may be destroyed.
  */
 function isWritten(place: MarkerPlace, start: LaneStart): boolean {
   return filesToSearch(place, start).some((path) => hasHeaderFrom(place, path, start));
@@ -123,9 +125,9 @@ function filesToSearch({ fileSystem, directory, lane, salvage }: MarkerPlace, st
 }
 
 /**
- * Whether the file has a block header of the slot generation `start` or a later one. The first header may be corrupt,
- * so the search continues until a later read finds an older header or ends in a page of zeros. A salvage searches the
- * whole file.
+ * Whether the file has a block header of the slot generation `start` or a later one. The first block's header may be
+ * corrupt, so the search goes on in reads of `SEARCH_BYTES`. It stops after a read that holds a header of an older slot
+ * generation, or whose last page is all zeros. A salvage searches the whole file.
  */
 function hasHeaderFrom(place: MarkerPlace, path: string, start: LaneStart): boolean {
   const { fileSystem, salvage = false } = place;

@@ -1,6 +1,7 @@
 /**
  * Reads a slot file into the zeroed memory of its slot, and leaves out the stretches without unflushed blocks. A file
- * never shrinks and is mostly flushed blocks or zeros, which would make the whole slot resident.
+ * never shrinks and is mostly flushed blocks or zeros. Reading those too would make the whole slot take physical
+ * memory.
  */
 import { alignUp, PAGE_BYTES, viewOf } from '../base/bytes.ts';
 import type { FileHandle } from '../base/file-system.ts';

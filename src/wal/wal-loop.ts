@@ -2,10 +2,11 @@
  * The loop of the WAL worker, which writes closed blocks and answers requests, or else sleeps until the doorbell rings.
  * It makes blocking calls on purpose: a commit through libuv's thread pool takes 70 to 120 µs longer.
  *
- * With few appends in flight, the worker spins briefly before it sleeps, which costs about as much CPU time as the
- * wake-up that it saves. Without spinning, the rate with one or eight appends in flight is up to a tenth lower, for 3%
- * less CPU time. The application's thread does not poll for acknowledgements. That would raise the rate by about a
- * seventh, but an append's CPU time by half, and the p99 with one in flight by a third.
+ * With few appends in flight, the worker *spins*: it polls the doorbell briefly before it sleeps, which costs about as
+ * much CPU time as the wake-up that it saves. Without spinning, the append rate with one or eight appends in flight is
+ * up to a tenth lower, and the CPU time 3% lower. The application's thread does not poll for acknowledgements. That
+ * would raise the rate by about a seventh, but also raise an append's CPU time by half, and the p99 latency with one
+ * append in flight by a third.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
@@ -97,7 +98,7 @@ export class WalService {
 
   /**
    * Ends the service if the store's lock or a slot file is gone. The worker checks that even when it is idle, because
-   * the main thread may be too busy to check.
+   * the application's thread may be too busy to check.
    */
   check(fence: Fence): void {
     this.#attempt(() => fence.checkLease());
@@ -175,8 +176,8 @@ export async function runWal(
     if (fence !== undefined) service.check(fence);
     const wrote = service.step();
     const wait = service.closeParked();
-    // The worker has just closed a block itself. Ring the doorbell, because the compressor may have to process it
-    // first.
+    // The worker has just closed a block itself. Ring the doorbell, because the compressor sleeps on it too, and may
+    // have to compress the block before it can be written.
     if (wait === 0) doorbell.ring();
     const request = service.ended ? undefined : port.receive();
     if (request === undefined) {

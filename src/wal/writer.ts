@@ -5,15 +5,17 @@
  * A *frame* holds consecutive records of one stream, a tracking update or a truncation. A *block* holds frames under
  * one checksum, takes whole pages of 4 KiB, and is numbered within its lane by its *block sequence*. Slots are reused
  * in turn. Each use is a *slot generation*, numbered by its *slot sequence*, and overwrites the same *slot file*. A
- * *position* counts bytes from the start of a slot or its file. A lane's *geometry* is the number and size of its
- * slots.
+ * *position* counts bytes from the start of a slot or its file, and a *ring index* from the start of the ring. A lane's
+ * *geometry* is the number and size of its slots.
  *
  * An append becomes durable in this order:
  *
  * 1. The appending thread encodes frames into the ring and *closes* the block, which hands it to the WAL worker. It
  *    rings the *doorbell*, a shared counter on which the worker sleeps (`wal-loop.ts`).
- * 2. Under a backlog, the worker lets the compressor thread go first (`handover.ts`). That thread compresses groups of
- *    frames, called *pieces*, into an *area*: spare ring memory that belongs to one slot generation.
+ * 2. The worker may *hand the lane over* to the compressor thread, which then gets each block first (`handover.ts`).
+ *    That thread compresses groups of frames, called *pieces*, into an *area*: spare ring memory that belongs to one
+ *    slot generation. The option `wal.compression` sets the *mode*: `always`, `never`, or `auto`, which compresses only
+ *    while the disk cannot keep up.
  * 3. `WalWriter` checks the offsets, adds the checksums, and writes and syncs the closed blocks together. That is a
  *    *commit*.
  * 4. It publishes in shared memory how many blocks are durable, and the appending thread acknowledges them.
@@ -33,7 +35,9 @@
  *   generation were durable by then.
  * - A failed write or sync stops all lanes and is never retried, because nobody knows what the disk then holds.
  *
- * A *coded error* is a `MillraceError`. `docs/internals/formats/wal.md` has the stored format.
+ * The store's *lock* lets only one process write to its directory. A *coded error* is a `MillraceError`. `Sliced`
+ * functions yield estimates of their work in microseconds, so that the caller can let the event loop run.
+ * `docs/internals/formats/wal.md` has the stored format.
  */
 import { join } from 'node:path';
 import { assert } from '../base/assert.ts';
@@ -67,7 +71,10 @@ import type { FenceData } from '../base/fence.ts';
 import { isShortage } from '../base/descriptors.ts';
 
 const QUAD_BYTES: number = Float64Array.BYTES_PER_ELEMENT;
-/** The milliseconds for which a block may stay parked, since closing it early costs an extra page and write. */
+/**
+ * An appending thread may *park* a block: leave it unclosed, so that later appends can share its page and its write.
+ * The WAL worker waits at least this many milliseconds before it closes a parked block.
+ */
 const PAGE_TIME = 3;
 /** The duration of a commit is added to `PAGE_TIME`, up to this many milliseconds. */
 const COMMIT_WAIT_MAX = 7;
@@ -84,7 +91,9 @@ export interface LaneAssignment {
   readonly nextOffsets: Float64Array;
   /** Lets the worker check that this process still holds the store's lock. The first lane supplies it for all. */
   readonly fence?: FenceData | undefined;
-  /** Whether the store is temporary, so that its writes are not synced. The first lane decides this for all. */
+  /**
+   * Whether the store is removed when it closes, so that its writes need no sync. The first lane decides this for all.
+   */
   readonly isTemporary?: boolean;
 }
 
@@ -319,7 +328,10 @@ export class WalWriter {
   readonly #lanes: LaneWriter[] = [];
   readonly #commitTime = new CommitTime();
   readonly #eraser: SlotEraser;
-  /** All lanes share the check, because a stream that moves to another lane continues its offsets there. */
+  /**
+   * All lanes share the check, because another thread may take over a stream, whose offsets then continue in that
+   * thread's lane.
+   */
   #offsets: OffsetCheck | undefined;
   /** The error of the first step that failed. Every later step throws it again without touching a file. */
   #failure: { readonly error: unknown } | undefined;
@@ -337,8 +349,8 @@ export class WalWriter {
     try {
       lane.open();
     } catch (error) {
-      // The process is out of file descriptors. The lane may be added again later, so remove it before `fail` can mark
-      // it.
+      // The process is out of file descriptors. The lane may be added again later, so remove it from the list, where
+      // `fail` would mark it as failed for good.
       if (isShortage(error)) this.#lanes.pop()?.close();
       throw error;
     }
@@ -358,8 +370,8 @@ export class WalWriter {
 
   /**
    * Closes the blocks that have stayed parked for too long (see `ParkedWatch`), and returns the milliseconds until the
-   * next call is due. The wait includes the time of a commit: if a block were closed sooner, later appends of the same
-   * turn of the event loop would wait for its commit and then for their own.
+   * next call is due. A block may stay parked for `PAGE_TIME` plus the time of a commit. If it were closed sooner,
+   * appends that just miss it would wait for its commit and then for their own.
    */
   closeParked(): number {
     const now = this.#target.clock?.monotonic();
@@ -391,8 +403,9 @@ export class WalWriter {
   }
 
   /**
-   * Returns the steps that erase the lanes, which the caller takes between calls of `step`. Every lane that has
-   * unflushed blocks must have been added, or they would be erased too.
+   * Returns an iterator that erases the lanes' flushed blocks bit by bit. The caller advances it between calls of
+   * `step`. Every lane that has unflushed blocks must have been passed to `addLane`, or those blocks would be erased
+   * too.
    */
   erase(lanes: readonly LaneErasure[]): Iterator<void, void> {
     return this.#eraser.erase(lanes);
