@@ -11,8 +11,8 @@ import type { RecordBatch } from '../record/record-batch.ts';
 import { lru } from '../base/lru.ts';
 
 /**
- * A full cache admits only one in this many of the chunks that are read again, because keeping a chunk costs as much as
- * several reads. In return, it adapts that much more slowly when other chunks become popular.
+ * A full cache admits only one in this many of the uncached chunks that are read again, because caching a chunk takes
+ * as much time as several uncached reads. The price is that it adapts more slowly when other chunks become popular.
  */
 const ADMITTED_EVERY = 16;
 
@@ -23,8 +23,9 @@ interface CachedBatch {
 }
 
 /**
- * Frees an evicted chunk's buffer, which has lived so long that only a full garbage collection would free it. This
- * waits for the next turn of the event loop, by which reads that just got the batch have copied their record.
+ * Frees an evicted chunk's buffer, which has lived so long that only a full garbage collection would free it. A point
+ * read that has just got the batch from the cache may still have to copy its record out of the buffer, so the freeing
+ * waits for the next turn of the event loop.
  */
 function free({ body }: CachedBatch): void {
   if (body !== undefined && isWorthReleasing(body)) setImmediate(() => releaseMemory(body));
@@ -33,8 +34,8 @@ function free({ body }: CachedBatch): void {
 export class BatchCache<Name extends string | number> {
   readonly #batches: LRUCache<Name, CachedBatch>;
   /**
-   * The sizes of chunks that were read but not cached. They are remembered for as long as they would have stayed in the
-   * cache.
+   * The sizes of chunks that were read but not cached. The oldest are forgotten once these sizes add up to more than
+   * the cache's initial bound.
    */
   readonly #passed: LRUCache<Name, number>;
   /** The chunks that `admits` has refused, and whose uncached read is still in progress. */
@@ -56,7 +57,7 @@ export class BatchCache<Name extends string | number> {
     return this.#batches.calculatedSize;
   }
 
-  /** Sets the bound to a share of the initial one, and evicts what no longer fits. */
+  /** Bounds the cache by `share` times the constructor's `maxBytes`, and evicts what no longer fits. */
   scale(share: number): void {
     this.#maxBytes = share * this.#batches.maxSize;
     this.#evict(this.bytes);
@@ -83,7 +84,7 @@ export class BatchCache<Name extends string | number> {
 
   /** Notes that a chunk of this size was read and not cached, so that its next read may cache it. */
   passed(name: Name, bytes: number): void {
-    // If the name is gone, a second read has asked for the chunk meanwhile and was told to cache it.
+    // If the name is no longer in `#reading`, a second read has asked for the chunk meanwhile and was told to cache it.
     if (this.#reading.delete(name)) this.#passed.set(name, bytes);
   }
 

@@ -22,17 +22,20 @@
  * - A read sees only durable records.
  * - An offset stays in the memtable until the coordinator has its run, so a flush between two passes hides nothing.
  * - A lookup's answer can go out of date. The cursor checks for trims and truncations before each batch of a run, and
- *   makes another lookup if compaction has deleted an object (`lost-objects.ts`). Scans know nothing of either.
+ *   makes another lookup if compaction has deleted an object (`lost-objects.ts`). A scan itself does neither.
  * - A truncation reaches the coordinator only with its flush. Until then the runs still list the removed offsets, which
  *   are called *void* and are never delivered.
  * - A truncation of records that the read has delivered fails the read, because other records may take their offsets.
  *
  * Runs may have *gaps*, which are offsets without records, as after key compaction. A run covers [`firstOffset`,
- * `nextOffset`), but a flushed truncation lowers its `endOffset`, where reading must stop. An *outage* is a failure to
- * reach the database or the object store, which only followers wait out (`outages.ts`).
+ * `nextOffset`), but a flushed truncation lowers its `endOffset`, where reading must stop. A record carries the epoch
+ * in which it was appended, and a run's epoch is at least that of its records. An *outage* is a failure to reach the
+ * database or the object store, which only followers wait out (`outages.ts`).
  *
- * A *point read* (`get`, in `segment-access.ts`) fetches one record and needs no cursor. `stream-info.ts` counts what a
- * stream holds. docs/internals/decisions/reads.md has the measurements behind the sizes, and rejected designs.
+ * A *request* reads a range of bytes from the object store. It is fast in a directory, and slow in a *bucket* such as
+ * S3. A *read-only store* is opened beside the process that writes, and polls for its changes. A *point read* (`get`,
+ * in `segment-access.ts`) fetches one record and needs no cursor. `stream-info.ts` counts what a stream holds.
+ * docs/internals/decisions/reads.md has the measurements behind the sizes, and rejected designs.
  */
 import { onAbort } from '../base/abort-listeners.ts';
 import { assert } from '../base/assert.ts';
@@ -131,12 +134,15 @@ export interface CursorTarget {
   readonly endsAt?: (offset: number) => boolean;
   /**
    * Decides whether a filtered read stops early, after it has read `passedBytes` that did not match. The HTTP server
-   * bounds the work for a page this way. The unread records begin at `offset`, or in a backward read lie below it.
+   * bounds the work for one response this way. The unread records begin at `offset`, or in a backward read lie below
+   * it.
    */
   readonly givesUp?: ((offset: number, passedBytes: number) => boolean) | undefined;
-  /** Present if a consumer reads, which must be told where tombstones have expired. */
+  /**
+   * Present if a consumer reads. It tells the consumer of tombstones that key compaction removed before it read them.
+   */
   readonly expired?: ExpiredTombstones;
-  /** How many bytes a forward read takes at once, a multiple of 8. By default it depends on the limit. */
+  /** How many bytes a forward read takes at once, a multiple of 8. By default it is less for a short read. */
   readonly readBytes?: number;
 }
 
@@ -153,7 +159,7 @@ export interface CursorStart {
   readonly timestamp?: number | undefined;
   /** The read ends just before it would reach this offset, in either direction. */
   readonly endOffset?: number;
-  /** The runs from `offset` on, if the caller has just looked them up. Only a store without a WAL passes them. */
+  /** The runs from `offset` on, if the caller has just looked them up. They replace the cursor's first lookup. */
   readonly found?: FoundRuns | undefined;
 }
 
@@ -179,14 +185,19 @@ class Cursor {
   readonly options: BatchReadOptions;
   readonly halt: Halt;
   readonly filter: ReadFilter | undefined;
-  /** The buffers that each batch overwrites, if the caller allows that and no batch is held back. */
+  /**
+   * Buffers that each batch is decoded into, overwriting the previous batch. They are used only if the caller allows
+   * that, and never with `held`, whose batch must stay valid while later ones are read.
+   */
   readonly memory: BatchMemory | undefined;
   readonly truncationWatch: TruncationWatch;
-  /** Only a follower with a filter holds a batch back. */
+  /** Present only for a follower with a filter. See `HeldBatch`. */
   readonly held: HeldBatch | undefined;
   /** How many truncations of the stream this process knew at the last check. None of them removed a passed record. */
   truncations: number;
-  /** How many more records the limit allows. The cursor only sizes requests by it: `BatchIterator` ends the read. */
+  /**
+   * How many more records `options.limit` allows. The cursor does not stop at 0: the caller's iterator ends the read.
+   */
   left: number;
   readonly #direction: Forward | Backward;
 
@@ -243,8 +254,9 @@ class Cursor {
         if (held !== undefined) yield* held.step(undefined, this.left <= 0);
         if (follow === true && onCaughtUp !== undefined && direction.noteCaughtUp())
           yield Promise.resolve(onCaughtUp());
-        // The locator asks for another lookup after any removal. A read that has reached its end ignores that, because
-        // it would never end if something were removed during every slow lookup.
+        // `hasMore` is true whenever records of any stream may have been removed since the lookup began. A read that
+        // has reached its end ignores that, because it would never end if something were removed during every slow
+        // lookup.
         const isDone = follow !== true && direction.from === before && before >= direction.seenEnd;
         if ((!isDone && locator.hasMore(before, direction.from)) || this.wasTruncated(this.truncations)) continue;
         if (follow !== true) return target.ended?.(direction.from);
@@ -263,7 +275,9 @@ class Cursor {
     return countTruncations(this.source, this.target) !== since;
   }
 
-  /** How many records may have to be read to deliver `records`. A filter by content may drop any number of them. */
+  /**
+   * How many records may have to be read to deliver `records`. A filter by key or value may drop any number of them.
+   */
   recordsToRead(records: number): number {
     return this.filter?.isByContent === true ? Infinity : records;
   }
@@ -286,7 +300,8 @@ class Cursor {
     for (; batch !== undefined; batch = runs && (yield* wait(runs.next())).value) {
       lostObjects.found();
       retries.succeeded();
-      // An empty batch that does not move the cursor announces a gap, which is reported after the earlier records.
+      // An empty batch that does not move the cursor says that removed offsets are about to be reported to the caller,
+      // by a callback or an error. A held batch lies before them, so it must be delivered first.
       const isBeforeGap = batch.nextOffset === direction.from;
       const asked = this.#take(batch);
       if (this.held !== undefined) yield* this.held.step(asked, isBeforeGap || this.left <= 0);
@@ -316,8 +331,9 @@ class Cursor {
     const inRange = this.#direction.movePast(batch);
     const asked = inRange && (this.filter?.apply(inRange) ?? inRange);
     if (asked === undefined || asked.length === 0) return undefined;
-    // A caller that transferred one record's buffer to a thread would empty the batch's other records. The ban cannot
-    // be undone, so decoding does not set it: the cache of point reads frees its chunks by detaching their buffers.
+    // The records of a batch share one buffer, so transferring it to another thread would empty them all. The ban is
+    // set on delivery, not on decoding, because it is permanent and point reads decode batches too: their cache frees a
+    // buffer by detaching it, which the ban would prevent.
     asked.forbidTransfer();
     this.left -= asked.length;
     const delivered = this.#direction.deliver(asked);
@@ -325,7 +341,9 @@ class Cursor {
     return delivered;
   }
 
-  /** Asks the target whether a filtered read should stop here, because it has read too much that did not match. */
+  /**
+   * Asks `target.givesUp` whether a filtered read should stop here, because it has read too much that did not match.
+   */
   #givesUp(): boolean {
     const offset = this.#direction.resumeOffset;
     if (this.filter === undefined || offset === undefined) return false;
@@ -340,7 +358,10 @@ class Cursor {
 class Forward {
   from: number;
   readonly to: number;
-  /** One past the stream's last durable offset when the cursor last looked, and `Infinity` before its first look. */
+  /**
+   * One past the stream's last durable offset as of the last lookup or read of the memtable, and `Infinity` before the
+   * first.
+   */
   seenEnd: number = Infinity;
   readonly #cursor: Cursor;
   /** A read that starts at a time drops records until it finds one with this timestamp or a later one. */
@@ -350,7 +371,7 @@ class Forward {
    * oldest record left, unless its start is `exact`.
    */
   #hasDelivered: boolean = false;
-  /** Whether `onCaughtUp` was called since the last delivered record. */
+  /** Whether the caller's `onCaughtUp`, which reports the end of the stream, was called since the last delivery. */
   #hasToldCaughtUp: boolean = false;
 
   constructor(cursor: Cursor) {
@@ -374,7 +395,7 @@ class Forward {
     return this.#startTimestamp !== undefined || this.from >= this.seenEnd ? undefined : this.from;
   }
 
-  /** Whether the read does not follow, and the target knows that the stream ends here. */
+  /** Whether the read does not follow, and `target.endsAt` says that the stream ends here. */
   endsHere(): boolean {
     const { options, target } = this.#cursor;
     if (options.follow === true || target.endsAt?.(this.from) !== true) return false;
@@ -408,7 +429,10 @@ class Forward {
     return (this.#hasToldCaughtUp = true);
   }
 
-  /** A filtered follower that has passed records and caught up hears of later trims, even if no record matched. */
+  /**
+   * Called when a follower with a filter reaches the end of the stream. If it has moved past any record, it counts as
+   * having delivered one, so that a trim which overtakes it later is reported even though no record has matched.
+   */
   keptUp(): void {
     if (this.#startTimestamp === undefined && this.from > this.#cursor.start.offset) this.#hasDelivered = true;
   }
@@ -509,7 +533,9 @@ class Backward {
   /** One past the first record delivered, which is the newest, or 0 before. A truncation below it fails the read. */
   passedEnd: number = 0;
   readonly #cursor: Cursor;
-  /** The bytes read so far. Requests grow with them, so a short read fetches little and a long one seldom asks. */
+  /**
+   * The bytes read so far. Requests grow with them, so a short read fetches little and a long one needs few requests.
+   */
   #takenBytes: number = 0;
   /** The stream's latest epoch that is known to have left the delivered records in place. */
   #epoch: number;
@@ -593,7 +619,8 @@ class Backward {
   async #find(locator: Locator): Promise<FoundRuns> {
     const { source, target, options, halt, truncationWatch } = this.#cursor;
     const found = await locator.find(this.to, true);
-    // A higher epoch is the only sign that another process has truncated the stream, and perhaps delivered records.
+    // Only a higher epoch shows that another process has truncated the stream. That truncation may have removed records
+    // which this read has delivered.
     if (found.epoch > this.#epoch && this.passedEnd > 0) {
       const above = await source.coordinator.findRuns(target.streamId, this.passedEnd - 1, ONE_RUN);
       if (await truncationWatch.wasTruncated(above)) throw truncated(target, this.passedEnd);
@@ -621,8 +648,9 @@ class Backward {
 
 /**
  * The latest matches of a follower with a filter. The last batch before the end of the stream must have `caughtUp` set,
- * but the cursor only knows that a batch is the last once it has read the rest. So each batch waits here until then, or
- * until the next match. Meanwhile `Forward.from` is ahead of the caller, who has only the matches below this batch.
+ * but the cursor only knows that a batch is the last once it has read on to the end without another match. So each
+ * batch waits here until the cursor finds the end or the next match. Meanwhile `Forward.from` is ahead of the caller,
+ * who has only the matches below this batch.
  */
 class HeldBatch {
   batch: RecordBatch | undefined;

@@ -1,8 +1,9 @@
 /**
- * Key compaction removes a tombstone once it has expired, so a consumer that reads past its offset later never learns
- * that the key was deleted. This class reports those offsets to the consumer as skipped. The coordinator stores them as
- * *expiry markers*. A consumer that began after an expiry never saw the deleted value and need not be told, which its
- * *start marker* records.
+ * Key compaction removes a tombstone after a configured time: the tombstone *expires*. A consumer that reaches its
+ * offset later would never learn that the key was deleted, so this class reports such offsets to the consumer's
+ * `skipped` callback. Each compaction job stores the offset of the last tombstone that it removes in the coordinator,
+ * as an *expiry marker*. A consumer that began after an expiry never saw the deleted value and need not be told. So a
+ * new consumer stores a *start marker*, with the highest offset that had expired when it began.
  */
 import { markStart, readExpiries } from '../coordinator/expiry-markers.ts';
 import type { Coordinator, FoundRuns } from '../coordinator/coordinator.ts';
@@ -29,8 +30,9 @@ export class ExpiredTombstones {
   }
 
   /**
-   * Loads the markers after a lookup, but only if the runs have gaps or a new consumer has more runs ahead. `isNew`
-   * says that the consumer has no stored offset and has received no record. Its start marker is then written.
+   * Loads the markers after a lookup whose runs have gaps, since an expired tombstone leaves one. `isNew` says that the
+   * consumer has no stored offset and has received no record. Its start marker must then be written now, so the markers
+   * are also loaded if the stream has runs beyond this lookup, which may have gaps.
    */
   async look({ runs, nextOffset, epoch }: FoundRuns, isNew: boolean): Promise<void> {
     // After a truncation the remembered offsets may belong to other records, so they are forgotten.
@@ -66,7 +68,7 @@ export class ExpiredTombstones {
       if (offset < at || offset >= Math.min(batch.nextOffset, endOffset)) continue;
       const count = rest.countBefore(offset);
       const next = rest.rest(count).firstOffset;
-      // The marker is written before compaction commits, so the tombstone may still be there.
+      // A compaction job writes its expiry marker before it commits its output, so the tombstone may still be there.
       if (next === offset) continue;
       const from = isFiltered ? offset : count > 0 ? rest.offset(count - 1) + 1 : at;
       if (from > at) yield rest.before(from);

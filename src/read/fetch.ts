@@ -4,7 +4,7 @@
  * request or skips. A *short* run has a single small chunk.
  *
  * A stream of a diskless store has a run for every commit until they are merged, and in a bucket each run costs a round
- * trip. So a read there fetches its next runs side by side (`Prefetch`).
+ * trip. So a read from a bucket fetches its next runs concurrently (`Prefetch`).
  */
 import { youngBuffers } from '../base/garbage-limit.ts';
 import { lru } from '../base/lru.ts';
@@ -51,7 +51,10 @@ export const WINDOW_BYTES: number = 4 * MIB;
 export const FETCHES_MAX = 128;
 /** Once a backward scan has taken this many bytes, it sends each request while the previous one is consumed. */
 const READ_AHEAD_FROM: number = 256 * KIB;
-/** Skipping a run without reading it adds this much to `ReadFilter.passedBytes`, because that takes time too. */
+/**
+ * Skipping a run unread takes time too, so it counts as reading this many bytes that did not match. The caller of a
+ * filtered read may stop it when that count, `ReadFilter.passedBytes`, grows too large.
+ */
 const RUN_COST: number = KIB;
 const FOOTERS_MAX = 64;
 const KEY_HASHES_MAX = 4_096;
@@ -66,11 +69,11 @@ type StartedStep = readonly [span: ChunkSpan, chunks: Promise<Iterable<StoredChu
 interface ScanOptions {
   /** The scan reads only offsets below this one, and none from the run's `endOffset` on. */
   readonly to?: number;
-  /** The last chunk comes first. Each batch is still in forward order. */
+  /** If true, the last chunk comes first. Each batch is still in forward order. */
   readonly reverse?: boolean;
   /**
-   * The scan skips the chunks that lie outside the filter's times, and yields an empty batch to say how far it has
-   * skipped. It yields other chunks whole: the caller must filter their records.
+   * The scan skips the chunks that lie outside the filter's range of timestamps, and yields an empty batch to say how
+   * far it has skipped. It yields other chunks whole: the caller must filter their records.
    */
   readonly filter?: ReadFilter | undefined;
   /** If given, batches are decoded into these buffers, so each is valid only until the next one is asked for. */
@@ -106,7 +109,9 @@ export class Fetcher {
     return fetched === undefined && isStreamed(part) ? this.#stream(part) : this.#inSteps(part, fetched);
   }
 
-  /** Prepares to fetch `runs` ahead of a reader. Returns `undefined` in a directory and for a single run. */
+  /**
+   * Prepares to fetch `runs` ahead of a reader. Returns `undefined` for a single run, or if objects are in a directory.
+   */
   prefetch(runs: readonly FoundRun[], wanted: WantedRecords): Prefetch | undefined {
     if (this.place === 'directory' || runs.length <= 1) return undefined;
     return new Prefetch(runsAhead(runs, wanted), (run) => this.#fetchShared(run));
@@ -213,7 +218,8 @@ export class Fetcher {
     try {
       return needsIndex(part, this.place) ? await this.index(part.run) : undefined;
     } catch (error) {
-      // If the footer is corrupt, a run that is small enough is read whole, so that its records stay readable.
+      // If the footer is corrupt, a small run is read whole, which needs no footer, so that its records stay readable.
+      // The threshold of a bucket is used in a directory too, because it is the higher one.
       const isCorruption = isMillraceError(error) && !error.retryable && error.code !== 'ERR_MILLRACE_OBJECT_NOT_FOUND';
       if (isCorruption && isSmall(part.run, 'bucket')) return undefined;
       throw error;
@@ -251,7 +257,7 @@ export class Fetcher {
     return readRange(this.#sourceOf(run.objectKey, position + length), run.objectKey, position, length, into);
   }
 
-  /** Reads the whole run with a blocking call, or returns `undefined` if the object store declines to. */
+  /** Reads the whole run with a blocking call. Returns `undefined` if the object store cannot do that at the moment. */
   #readNow({ objectKey, byteOffset, byteLength }: FoundRun): Uint8Array | undefined {
     const into = new Uint8Array((shortRunMemory ??= new ArrayBuffer(SHORT_READ_BYTES)), 0, byteLength);
     return this.#objects.readNow?.(objectKey, byteOffset, into) === true ? into : undefined;
@@ -265,14 +271,18 @@ export class Fetcher {
     return { objectKey, keyHash, streamId, base, position, length, firstOffset, nextOffset, readBytes };
   }
 
-  /** A scan passes the end of its run as `size`. The object is at least that long, which saves a `HEAD` request. */
+  /**
+   * A scan passes the position at which its bytes end as `size`. It reads nothing beyond that, so it can save the
+   * request for the object's real size.
+   */
   #sourceOf(objectKey: string, size: number): SegmentSource {
     return { size, read: (position, length, into) => this.#objects.read(objectKey, position, length, undefined, into) };
   }
 
   /**
    * Returns the error to throw. If another store's object lies under this key, its chunks look corrupt. So after
-   * corruption this reads the object's header, and reports a foreign file if the header names another store.
+   * corruption this reads the object's header, and returns `ERR_MILLRACE_FOREIGN_FILE` instead if the header names
+   * another store.
    */
   async #explained(error: unknown, { objectKey }: FoundRun): Promise<unknown> {
     if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return error;
@@ -309,7 +319,7 @@ export class Fetcher {
   }
 }
 
-/** Fetches the runs of one lookup side by side for one reader, within a window that moves on with the reader. */
+/** Fetches the runs of one lookup concurrently for one reader, within a window that moves on with the reader. */
 export class Prefetch {
   readonly #runs: readonly FoundRun[];
   readonly #fetch: (run: FoundRun) => Promise<Uint8Array> | undefined;
@@ -331,8 +341,9 @@ export class Prefetch {
       const run = this.#runs[index] as FoundRun;
       bytes += run.byteLength;
       if (bytes > WINDOW_BYTES) break;
-      // A large run is left to the reader. The first run has a lower bound, because the reader may want few records: it
-      // must fit into the two requests that the reader's own scan would have in progress.
+      // A large run is left for the reader to scan itself. The reader may want only a few records of the first run, so
+      // that one is fetched whole only up to `2 * readBytes`: a scan would fetch that much anyway, with its current
+      // request and the one that it sends ahead.
       if (index < this.#next || run.byteLength > Math.min(REQUEST_BYTES_MAX, index === 0 ? 2 * readBytes : Infinity))
         continue;
       const fetch = this.#fetch(run);
@@ -370,8 +381,8 @@ function indexIn(reader: SegmentReader, run: FoundRun): ChunkIndex {
 }
 
 /**
- * Returns the empty batch that moves a filtered read's cursor past a skipped span, and adds `bytes` to what the filter
- * has spent on records that did not match. A scan without a filter gets no batch.
+ * Returns the empty batch that moves a filtered read's cursor past a skipped span, and adds `bytes` to the filter's
+ * count of bytes that were read and did not match. A scan without a filter gets no batch.
  */
 function passed(part: ScanPart, span: Pick<ChunkSpan, 'firstOffset' | 'nextOffset'>, bytes: number): RecordBatch[] {
   if (part.filter === undefined) return [];

@@ -2,10 +2,11 @@
  * Lets followers sleep at the end of their streams, and wakes only those whose stream has changed, so that idle
  * followers do not slow appends.
  *
- * One signal for the whole store, or a check of each follower at each commit, costs work for every follower: with the
- * signal, 1,000 followers of idle streams took 4 ms of CPU time for each record of another stream. Flagging streams as
- * they are appended to would cost a check for each record, and messages from producers. Waiting with `Promise.race`
- * would leak a handler on each promise that never settles.
+ * Three designs were rejected. Waking or checking every follower of the store at each commit costs work for idle ones:
+ * when all were woken, 1,000 followers of idle streams took 4 ms of CPU time for each record of another stream. Having
+ * each append mark its stream as changed would cost a check for each record, and producers would have to send their
+ * marks to the followers' thread. Sleeping in a `Promise.race` of all possible causes of waking would leak a handler,
+ * at each sleep, on every one of those promises that never settles.
  */
 import { clearInterval, setInterval } from '../base/event-loop.ts';
 import type { Memtable } from '../memtable/memtable.ts';
@@ -14,8 +15,8 @@ import type { Memtable } from '../memtable/memtable.ts';
 const KEEP_ALIVE_INTERVAL: number = 2 ** 31 - 1;
 
 /**
- * Followed instead of a stream id in a store without a WAL. Such a follower is woken after each commit of this process,
- * and each time that the watcher polls for the commits of other processes.
+ * In a diskless store, a follower can be registered under this number in place of a stream id. It is then woken after
+ * each commit of this process to any stream, and each time that the watcher polls for the commits of other processes.
  */
 export const ANY_COMMIT = 0;
 

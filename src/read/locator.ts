@@ -8,8 +8,8 @@ import type { Removals } from './removals.ts';
 export const FIND_LIMITS: FindLimits = { maxRuns: 64, maxBytes: 64 * MIB };
 
 /**
- * Returns how many runs a backward read asks for after a lookup of `runs`. Its first lookup asks for only one, because
- * the read may want a single record.
+ * Returns how many runs a backward read asks for next, if its last lookup asked for `runs`. Its first lookup asks for
+ * only one, because the read may want a single record.
  */
 export function moreRuns(runs: number): number {
   return Math.min(FIND_LIMITS.maxRuns, 8 * runs);
@@ -23,7 +23,7 @@ export interface Locator {
   find(offset: number, reverse?: boolean): Promise<FoundRuns>;
   /** Whether, since `find`, a trim has removed the record at `offset` or the stream has been truncated. */
   isOvertaken(offset: number): Promise<boolean>;
-  /** Whether the cursor should make another pass without sleeping, after a pass from `before` to `offset`. */
+  /** Whether the cursor should make another pass without sleeping, after moving from offset `before` to `offset`. */
   hasMore(before: number, offset: number): boolean;
   /** Resolves when the stream may have more records. */
   sleep(): Promise<void>;
@@ -36,7 +36,10 @@ export class DirectLocator implements Locator {
   readonly #source: LocatorSource;
   readonly #streamId: number;
   readonly #follower: Follower;
-  /** `Removals.count` at the last `find` or `hasMore`. If it has changed by the next `hasMore`, the cursor goes on. */
+  /**
+   * `Removals.count`, which rises whenever records of any stream may have been removed, at the last `find` or
+   * `hasMore`. If it has changed by the next `hasMore`, that returns true, so that the cursor makes a new lookup.
+   */
   #steppedAt: number;
   /** `Removals.count` when the coordinator was last asked. */
   #lookedAt = 0;

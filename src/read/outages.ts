@@ -9,8 +9,9 @@ const PAUSE_FIRST = 100;
 const PAUSE_MAX = 1_000;
 
 /**
- * Makes all followers of a store share one pause during an outage. They then retry together, so that they can share a
- * lookup, and the store emits one `error` event for each pause instead of one for each follower.
+ * Makes all followers of a store share one pause during an outage. They then retry together, so that followers of the
+ * same stream can share a lookup, and the store emits one `error` event for each pause instead of one for each
+ * follower.
  */
 export class Outages {
   readonly #timers: Timers;

@@ -14,8 +14,9 @@ import type { SegmentReader } from '../segment/reader.ts';
 import type { ReadFilter } from './read-filter.ts';
 
 /**
- * A run up to this size is read whole, because reading the footer first would cost more. In a bucket, the footer takes
- * two requests. Feeds use the size for a directory everywhere, because they copy what they fetch to a local file.
+ * A run up to this size is read whole, because reading the footer to find the wanted chunks would take longer than
+ * reading the unwanted ones. The size is larger in a bucket, where the footer takes two slow requests: one for the
+ * object's size and one for its last bytes.
  */
 const WHOLE_RUN_BYTES: Readonly<Record<Place, number>> = { directory: 32 * KIB, bucket: 512 * KIB };
 /**
@@ -23,7 +24,9 @@ const WHOLE_RUN_BYTES: Readonly<Record<Place, number>> = { directory: 32 * KIB, 
  * reading the footer once the run has more than this many chunks.
  */
 const SKIPPED_CHUNKS_MAX = 8;
-/** Up to this many bytes can be read from a directory with a blocking call, which saves a promise. */
+/**
+ * A read of up to this many bytes from a directory may use a blocking call, which is faster than an asynchronous one.
+ */
 export const SHORT_READ_BYTES: number = 64 * KIB;
 /** The most bytes in one request, unless a single chunk is larger. */
 export const REQUEST_BYTES_MAX: number = MIB;
@@ -32,12 +35,12 @@ export const REQUEST_BYTES_MAX: number = MIB;
  * want few records.
  */
 const FILTERED_BYTES_FIRST: number = 64 * KIB;
-/** The most chunks in one step of a scan. The cursor can let the event loop turn only between steps. */
+/** The most chunks that a scan reads or skips at once. The event loop is blocked while `steps` examines them. */
 const SPAN_CHUNKS_MAX = 4_096;
 
 /**
- * Where the objects are, which decides what a request costs. They count as being in a bucket, where requests are slow,
- * if reads pass through a cache of their blocks or if the store is shared.
+ * Where the objects are, which decides how slow a request is assumed to be. It is `bucket` if the user has supplied the
+ * object store or the store is shared, and `directory` if the objects are in the store's own directory.
  */
 export type Place = 'directory' | 'bucket';
 
@@ -93,8 +96,9 @@ export function isUnwanted(run: FoundRun, filter: ReadFilter | undefined): boole
 }
 
 /**
- * Whether the run is needed and the filter would skip none of its chunks in a bucket. Such a run can be fetched ahead,
- * or decoded once for several followers, as if there were no filter.
+ * Whether the run is needed and the filter would skip none of its chunks: all its timestamps pass the filter, or it is
+ * so small that it is read whole from a bucket. Such a run can be fetched ahead, or decoded once for several followers,
+ * as if there were no filter.
  */
 export function isReadAsUnfiltered(run: FoundRun, filter: ReadFilter | undefined): boolean {
   return !isUnwanted(run, filter) && (filter?.covers(run) !== false || isSmall(run, 'bucket'));
@@ -102,8 +106,9 @@ export function isReadAsUnfiltered(run: FoundRun, filter: ReadFilter | undefined
 
 /** Whether the scan finds its chunks through the footer. Otherwise it reads the run from its first byte. */
 export function needsIndex({ run, from, reverse, filter, readBytes }: ScanPart, place: Place): boolean {
-  // A backward scan verifies every chunk of a request before it yields a record. So it reads a run whole only if that
-  // is no more than a footer and a chunk would take, or than the size that its requests have grown to.
+  // A backward scan verifies every chunk of a request before it yields a record, so reading a large run whole would
+  // delay the first record. It reads a run whole only if the run is one chunk, is no larger than the scan's first
+  // request (`readBytes`), or is no larger than the reads of the footer and of one chunk together (64 KiB each).
   if (reverse && filter === undefined)
     return run.chunks > 1 && run.byteLength > Math.max(readBytes, 2 * SHORT_READ_BYTES);
   if (filter === undefined && from <= run.firstOffset) return false;
@@ -176,7 +181,10 @@ export class ChunkIndex {
   readonly #run: FoundRun;
   readonly #footer: SegmentFooter;
   readonly #entry: FooterRun;
-  /** The number to add to an offset in the footer, which may be relative to the run, to get the stream's offset. */
+  /**
+   * The number to add to an offset in the footer, which may count from the run's first offset, to get the stream's
+   * offset.
+   */
   readonly #base: number;
 
   constructor(run: FoundRun, reader: SegmentReader, entry: FooterRun) {
@@ -251,9 +259,9 @@ export class ChunkIndex {
   }
 
   /**
-   * Remembers the exact time bounds of a chunk that was read, so that later scans can skip it. Reading only chunk
-   * headers to skip by them was rejected: that takes a request for each chunk, and since the checksum covers only the
-   * whole chunk, a corrupt header could hide records.
+   * Remembers the exact time bounds of a chunk that was read, so that later scans can skip it. Reading each chunk's
+   * header, which has these bounds, before deciding on the rest of the chunk was rejected: that takes a request for
+   * each chunk, and since the checksum covers only the whole chunk, a corrupt header could hide records.
    */
   learn({ position, header }: StoredChunk): void {
     const footer = this.#footer;
@@ -265,10 +273,12 @@ export class ChunkIndex {
   /**
    * Whether the chunk may hold records in the filter's times. Unless its exact bounds are known, they are estimated.
    * The footer has the run's latest timestamp up to each chunk, which is the upper bound. It also has the run's
-   * *lateness*: how much earlier than a record of an earlier chunk any record can be. That gives the lower bound.
+   * *lateness*: how much earlier than a record of an earlier chunk any record can be. The latest timestamp before this
+   * chunk, less that delay, is the lower bound.
    *
-   * Storing both bounds of each chunk would serve unsorted runs better, but needs a new format of segments. Stopping at
-   * the first chunk behind the filter's times would lose late records.
+   * Storing both bounds of each chunk in the footer would skip more chunks of runs that are out of time order, but
+   * needs a new format of segments. Ending the scan at the first chunk that is later than the filter's times would be
+   * wrong, because a chunk after it may hold earlier timestamps.
    */
   #isNeeded(index: number, filter: ReadFilter): boolean {
     const footer = this.#footer;

@@ -1,4 +1,4 @@
-/** Applies a read's options `since`, `until`, `key` and `where`, and counts the work spent on other records. */
+/** Applies a read's options `since`, `until`, `key` and `where`, and counts the bytes read that did not match. */
 import { ABSENT } from '../record/frame-format.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../record/header-format.ts';
@@ -10,16 +10,16 @@ import { boundOf } from '../units/place.ts';
 import { checkTimeUnit } from '../units/seconds.ts';
 import type { BoundInput } from '../units/values.ts';
 
-/** Which records a read returns. `limit` counts those that match. */
+/** Which records a read returns. The read's `limit` on the number of records counts only those that match. */
 export interface FilterOptions {
   /**
-   * Only records with this timestamp or a later one, wherever they lie between `from` and `to`. A number from 1e9 to
-   * below 1e10 looks like seconds, and is refused. Default no bound.
+   * Only records with this timestamp or a later one, wherever they lie in the range of offsets that is read. A number
+   * is milliseconds since 1970. One from 1e9 to below 1e10 looks like seconds, and is refused. Default no bound.
    */
   readonly since?: BoundInput;
   /**
-   * Only records with an earlier timestamp than this; otherwise as `since`. It does not end a reading with `follow`,
-   * because such a record may still be appended. Default no bound.
+   * Only records with an earlier timestamp than this, which takes the same forms as `since`. It does not end a read
+   * that follows the stream, because a record with an earlier timestamp may still be appended. Default no bound.
    */
   readonly until?: BoundInput;
   /** Only records with this key, tombstones too; with `null`, only those without a key. Default all. */
@@ -48,13 +48,14 @@ export class ReadFilter {
   readonly since: number;
   readonly until: number;
   /**
-   * The timestamp in `from: { timestamp }`, while the cursor is still searching for its start. That search considers
-   * all records, matching or not, so no run or chunk with this timestamp or a later one may be skipped.
+   * If the read starts at a time, this is that time until the cursor has found the first record at or after it, and
+   * otherwise `Infinity`. That record need not match the filter, so no run or chunk that reaches this time may be
+   * skipped.
    */
   sought: number = Infinity;
   /** The bytes that were read and did not match, plus a fixed amount for each run that was skipped unread. */
   passedBytes: number = 0;
-  /** Whether the filter has `key` or `where`. No index finds such records, so they cannot help to skip chunks. */
+  /** Whether the filter has `key` or `where`. Keys and values have no index, so these two options skip no chunks. */
   readonly isByContent: boolean;
   readonly #key: Uint8Array | null | undefined;
   readonly #where: FieldConditions | undefined;
@@ -78,14 +79,14 @@ export class ReadFilter {
     return firstTimestamp >= this.since && lastTimestamp < this.until;
   }
 
-  /** Whether a run or chunk with these time bounds must be read, because it may hold a match or the start. */
+  /** Whether a run or chunk with these time bounds must be read, because it may hold a match or reaches `sought`. */
   needs({ firstTimestamp, lastTimestamp }: TimeRange): boolean {
     if (lastTimestamp === -Infinity) return false;
     const first = Math.max(firstTimestamp, this.since);
     return (first <= lastTimestamp && first < this.until) || lastTimestamp >= this.sought;
   }
 
-  /** Whether one encoded record matches. Feeds use this, because they hold records outside of batches. */
+  /** Whether one encoded record matches. Feeds use this, because they keep single records, not batches. */
   admits(view: DataView, record: RecordContent): boolean {
     const { timestamp, contentAt, keyWord } = record;
     if (timestamp < this.since || timestamp >= this.until) return false;
@@ -119,8 +120,8 @@ export class ReadFilter {
     const key = this.#key;
     if (key === undefined || key === null) return key === undefined || length < 0;
     if (length !== key.length) return false;
-    // The loop starts at the end, where keys with a common prefix differ. For most keys it is faster than a call of
-    // `Buffer.compare`.
+    // The loop starts at the end, where keys with a common prefix differ. For most keys the loop is faster than a call
+    // of `Buffer.compare`.
     for (let index = length - 1; index >= 0; index -= 1) if (bytes[at + index] !== key[index]) return false;
     return true;
   }

@@ -21,8 +21,8 @@ export type ReadFrom =
   /** At the first record with this timestamp or a later one, in offset order. */
   | {
       /**
-       * Takes the same forms as `since`. All records after the start are returned, whatever their timestamps. To leave
-       * out earlier times, use `since`.
+       * A time, in the same forms as the filter option `since`. All records after the start are returned, whatever
+       * their timestamps. To leave out records with earlier timestamps, use `since`.
        */
       readonly timestamp: BoundInput;
     }
@@ -40,8 +40,9 @@ export interface ReadOptions extends FilterOptions {
   /** Default `first`, and `last` with `reverse`. */
   readonly from?: ReadFrom;
   /**
-   * Ends before this offset, also with `reverse`, so adjacent ranges return each record once. With `follow`, the
-   * reading waits until the stream gets there. To end at a time, use `until`. Default no end.
+   * Ends before this offset, also with `reverse`, so a read with `to: n` and one with `from: n` share no record. With
+   * `follow`, the reading waits until the stream gets there. To leave out records from a certain time on, use the
+   * filter option `until`. Default no end.
    */
   readonly to?: ReadTo;
   /**
@@ -50,10 +51,10 @@ export interface ReadOptions extends FilterOptions {
    * - An offset: the newest record at or below it. Below the log start, and at -1, there is none.
    * - A timestamp: the last record, in offset order, with that timestamp or an earlier one.
    *
-   * The reading ends at the log start. If a trim or retention has removed offsets that it was still to read, an
-   * explicit `onTrimmed: 'error'` makes it fail; otherwise it calls `skipped` and ends. A truncation of records that
-   * were returned ends it with `ERR_MILLRACE_STREAM_TRUNCATED`. With `follow` or `from: { reference }` it is
-   * `ERR_MILLRACE_INVALID_ARGUMENT`.
+   * The reading ends at the log start. If a trim has removed offsets that it was still to read, an explicit
+   * `onTrimmed: 'error'` makes it fail; otherwise it calls `skipped` and ends. A truncation of records that were
+   * returned ends it with `ERR_MILLRACE_STREAM_TRUNCATED`. Combining `reverse` with `follow` or `from: { reference }`
+   * throws `ERR_MILLRACE_INVALID_ARGUMENT`.
    */
   readonly reverse?: boolean;
   /** Stop after this many records. Default unlimited. */
@@ -64,21 +65,22 @@ export interface ReadOptions extends FilterOptions {
    */
   readonly follow?: boolean;
   /**
-   * Needs `follow`. Called and awaited each time the loop has handled every record that the stream had when the reader
-   * last looked, and once at the start if there is nothing to read. What it throws ends the reading.
+   * Needs `follow`. Called and awaited each time that the caller has handled every record and the read has found no
+   * more, and once at the start if there is nothing to read. What it throws ends the reading.
    */
   readonly onCaughtUp?: () => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
   /**
-   * When retention or a trim has removed the next record, also a consumer's: `error` ends the reading with
-   * `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`; `skip` goes on at the oldest record that is left. Default `error`, and `skip`
-   * with `skipped` or with `reverse`, where it ends the reading.
+   * What happens when a trim, by a call or by the stream's limits on age and size, has removed the next record to read,
+   * even if a consumer reads. `error` ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. `skip` goes on at the
+   * oldest record that is left, or with `reverse` ends the reading. Default `skip` if `skipped` or `reverse` is given,
+   * and otherwise `error`.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**
    * Called with the offsets [from, to) that were removed before the read reached them. For a consumer it is also called
-   * with the offsets of tombstones that expired before it read them.
+   * with the offsets of tombstones that key compaction removed before the consumer read them.
    */
   readonly skipped?: (from: number, to: number) => void;
 }
@@ -109,7 +111,10 @@ const BATCH_NAMES: ReadonlySet<string> = new Set([...READ_OPTIONS, 'reuse']);
 const FROM_NAMES: ReadonlySet<string> = new Set(['timestamp', 'reference']);
 const PLACES: ReadonlySet<unknown> = new Set(['first', 'last', 'next']);
 
-/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. The stream checks the offset or reference in `from`. */
+/**
+ * Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. An offset or reference in `from` is checked later, when the
+ * read finds its start.
+ */
 export function checkReadOptions(options: ReadOptions): void {
   check(options, READ_OPTIONS);
 }

@@ -24,7 +24,10 @@ export abstract class Reading<Item extends object> implements AsyncGenerator<Ite
   /** Ends the read. A `pull` that is waiting returns `undefined`, and so does every later one. */
   abstract end(): void;
 
-  /** Has the same effect as the option `reuse`. It must be called before the first `pull`. */
+  /**
+   * Lets the read decode each batch into the buffers of the previous one, so that an item is valid only until the next
+   * is asked for. It must be called before the first `pull`.
+   */
   reuseMemory?(): void;
 
   [Symbol.asyncIterator](): this {
@@ -88,7 +91,7 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
   readonly #signal: AbortSignal | undefined;
   /**
    * Whether the read follows or has a signal. Its `pull` then always returns a promise, even for a batch in memory, so
-   * that an abort or a close right after a call of `next` still fails that call.
+   * that an abort, or the closing of the store, right after a call of `next` still fails that call.
    */
   readonly #isInterruptible: boolean;
   /** Settles the `pull` that is waiting, if there is one. */
@@ -160,8 +163,8 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
   }
 
   /**
-   * Stops the cursor. While a `pull` waits, the caller may be a callback such as `skipped`, which runs inside the
-   * generator. A running generator cannot be ended, so in that case a microtask ends it.
+   * Stops the cursor. While a `pull` waits, this may be called from one of the user's callbacks, which the cursor runs
+   * inside the generator. A running generator cannot be ended, so in that case a microtask ends it.
    */
   #interrupt(): void {
     if (this.#answer === undefined) {
@@ -182,7 +185,10 @@ export class BatchIterator<Batch extends Divisible<Batch> = RecordBatch> extends
 }
 
 interface Records<Item> {
-  /** The iterator reads this again before each record, because the batch of a feed may shrink while it is consumed. */
+  /**
+   * The iterator reads this again before each record, because a feed ends its batch early if the next record may have
+   * been removed since the batch was read.
+   */
   readonly length: number;
   record(index: number): Item;
 }

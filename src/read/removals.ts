@@ -7,7 +7,7 @@
 const CELLS: number = 2 ** 14;
 
 export class Removals {
-  /** Which streams `happened` was called for. */
+  /** The streams that were passed to `happened`. */
   readonly trims: StreamChanges = new StreamChanges();
   /** Which streams were truncated. Truncations add to neither `count` nor `own`. */
   readonly truncations: StreamChanges = new StreamChanges();
@@ -24,8 +24,8 @@ export class Removals {
   }
 
   /**
-   * Notes that this process has trimmed or deleted the stream. A read-only store that reads the WAL also calls this for
-   * each stream that the manifest shows as changed.
+   * Notes that this process has trimmed or deleted the stream. A read-only store that reads the writer's WAL also calls
+   * this for each stream that a poll of the manifest shows as changed, because the change may be a trim or a deletion.
    */
   happened(streamId: number): void {
     this.trims.note(streamId);
@@ -40,8 +40,8 @@ export class Removals {
 }
 
 /**
- * Remembers in constant memory which streams have changed since a given moment. Streams share a few cells by their
- * ids, so a stream may be reported as changed when only another one in its cell was. No change is missed.
+ * Remembers in constant memory which streams have changed since a given moment. A stream uses the array cell at its id
+ * modulo `CELLS`, so a stream may be reported as changed when only another one in its cell was. No change is missed.
  */
 export class StreamChanges {
   #now = 0;

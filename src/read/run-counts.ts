@@ -24,8 +24,8 @@ export class RunCounts {
   /** The remembered counts of each run, with the most recently used one last. */
   readonly #counts = lru<string, readonly KnownCount[]>(COUNTS_MAX, { weigh: (counts) => counts.length });
   /**
-   * The scans in progress, by run and offset. Callers that poll share one, so that their requests do not pile up on a
-   * slow object store.
+   * The scans in progress, by run and offset. Calls for the same count share one scan, so that a caller who asks
+   * periodically does not pile up requests on a slow object store.
    */
   readonly #counting = new Map<string, Promise<number>>();
 
@@ -47,9 +47,9 @@ export class RunCounts {
   }
 
   /**
-   * Whether a stream that was truncated has a run with gaps. The coordinator's total of records cannot tell: it counts
-   * all records of such a run, even truncated ones, and those may make up for the gaps. If no run has gaps, that is
-   * remembered until the epoch changes.
+   * Whether a stream that was truncated has a run with gaps. Gaps normally show because the coordinator's total of
+   * records is below the stream's number of offsets. But that total includes the truncated records of a run with gaps,
+   * and these may make up for the missing ones. If no run has gaps, that is remembered until the epoch changes.
    */
   async mayHideGaps(coordinator: Pick<Coordinator, 'findRuns'>, streamId: number, epoch: number): Promise<boolean> {
     if (epoch === 0 || this.#denseEpochs.get(streamId) === epoch) return false;

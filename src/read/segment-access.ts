@@ -1,6 +1,7 @@
 /**
- * Adds point reads to the fetcher. A point read finds its chunk through the footer, and a chunk that is read repeatedly
- * is cached in decoded form. A store with a bucket also has a *block cache*, which holds raw ranges of objects.
+ * Adds point reads to `Fetcher`, which scans runs. A point read finds its chunk through the footer, and a chunk that is
+ * read repeatedly is cached in decoded form. A store with a bucket also has a *block cache*, which holds raw ranges of
+ * objects.
  */
 import { alignUp } from '../base/bytes.ts';
 import { youngBuffers } from '../base/garbage-limit.ts';
@@ -22,8 +23,8 @@ import { ChunkIndex, isSmall, wholeSpan } from './plan.ts';
 import { RunCounts } from './run-counts.ts';
 
 /**
- * For how many objects the numbers of their chunks are remembered. The cached chunks of a forgotten object can no
- * longer be found, and are evicted in time.
+ * For how many objects `#firstNames` remembers the cache keys of their chunks. The cached chunks of a forgotten object
+ * can no longer be found, and are evicted in time.
  */
 const NAMED_OBJECTS_MAX = 4_096;
 /** The buffer of a larger chunk is not reused, so that one large record does not occupy that memory for ever. */
@@ -37,7 +38,8 @@ interface ObjectsPlace {
 
 export class SegmentAccess extends Fetcher {
   readonly counts: RunCounts = new RunCounts((run, from, to) => {
-    // A request is as large as these offsets would be if each had a record of the average size.
+    // The size of a request is that of `to - from` average records, so that one request usually suffices. A small run
+    // is read whole.
     const likely = alignUp((to - from) * Math.ceil(run.byteLength / run.records), FRAME_BYTES_TARGET);
     const readBytes = isSmall(run, this.place) ? MIB : likely;
     // The scan goes beyond the run's `endOffset`, because the counts include records that were truncated.
@@ -59,7 +61,7 @@ export class SegmentAccess extends Fetcher {
     const blocks = place.blocks ?? (objects instanceof CachingObjectStore ? objects : undefined);
     super(objects, storeId, blocks !== undefined || place.isShared === true ? 'bucket' : 'directory');
     this.#blocks = blocks;
-    // The two caches share one budget: the block cache shrinks by as many bytes as the decoded chunks take.
+    // The two caches share one bound in bytes: the block cache shrinks by as many bytes as the decoded chunks take.
     this.#cache = new BatchCache(cacheBytes, blocks && ((bytes): void => blocks.lend(bytes)));
   }
 
@@ -68,12 +70,12 @@ export class SegmentAccess extends Fetcher {
     return this.#cache.bytes + (this.#blocks?.cachedBytes ?? 0);
   }
 
-  /** Bounds both caches by a share of their full size. */
+  /** Bounds each of the two caches by `share` times its initial bound. A `share` above 1 counts as 1. */
   scaleCache(share: number): void {
     for (const cache of [this.#cache, this.#blocks]) cache?.scale(Math.min(1, share));
   }
 
-  /** Drops the object from the block cache, for callers such as `verify` that must see what the object store holds. */
+  /** Drops the object from the block cache, so that a check for corruption sees what the object store really holds. */
   uncache(objectKey: string): void {
     this.#blocks?.forget(objectKey);
   }
@@ -111,8 +113,8 @@ export class SegmentAccess extends Fetcher {
   }
 
   /**
-   * Returns the chunk that holds the run's tracking. If that is a snapshot of the whole tracking, it is the run's first
-   * chunk. Any other tracking is stored with the run's last chunk.
+   * Returns the chunk that holds the run's tracking. A *snapshot*, which has the stream's whole tracking, is the run's
+   * first chunk. A run that has only changes to the tracking stores them in its last chunk.
    */
   async trackingChunk(run: FoundRun): Promise<StoredChunk> {
     try {
@@ -120,7 +122,8 @@ export class SegmentAccess extends Fetcher {
         return [...(await this.chunks(run, wholeSpan(run)))].at(run.trackingSnapshot ? 0 : -1) as StoredChunk;
       }
     } catch (error) {
-      // A corrupt chunk of records must not make the tracking unreadable, so the footer is used to read only its chunk.
+      // A corrupt chunk of records must not make the tracking unreadable, so the footer is used to read only the chunk
+      // with the tracking.
       if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) throw error;
     }
     const { reader, first, end } = await this.index(run);

@@ -58,9 +58,9 @@ export function* stepsOf<Batch>(batches: AsyncGenerator<Batch>): Steps<Batch> {
 }
 
 /**
- * Ends an async generator, which takes effect once any request that it awaits has settled. Dropping it instead would be
- * slower: V8 decides to optimize a function when it returns or loops, so it never optimizes a generator that is always
- * abandoned at its first `yield`.
+ * Ends an async generator, which takes effect once any request that it awaits has settled. Leaving it to the garbage
+ * collector instead would make reads slower: V8 decides to optimize a function when the function returns or loops, so
+ * it never optimizes a generator that is always abandoned at its first `yield`.
  */
 export function close(batches: AsyncGenerator | undefined): void {
   batches?.return(undefined).catch(() => undefined);

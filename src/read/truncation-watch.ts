@@ -46,13 +46,13 @@ export class TruncationWatch {
   async wasTruncated({ firstOffset, nextOffset, epoch, runs }: FoundRuns): Promise<boolean> {
     const last = this.#last;
     if (last.offset < firstOffset) return false;
-    // Without a new epoch there was no truncation. This comes first because a read may start beyond the end of the
-    // stored runs, which the next check would mistake for one.
+    // If the stream's epoch has not risen, there was no truncation. This is tested first because a read may start
+    // beyond the end of the stored runs, and the next line would mistake that for a truncation.
     if (!this.#isGiven && epoch <= last.epoch) return false;
     if (last.offset >= nextOffset) return true;
     const [next] = runs;
-    // If the next run has no higher epoch than the record, no truncation came between them. If it has, the truncation
-    // may have kept the record and removed only later ones, so the record itself is read.
+    // If the next run has no higher epoch than the record, no truncation came between them. If its epoch is higher, the
+    // truncation may have kept the record and removed only later ones, so the record itself is read.
     if (next === undefined || next.epoch <= last.epoch) return false;
     const [run] = (await this.#source.coordinator.findRuns(this.#streamId, last.offset, ONE_RUN)).runs;
     if (run === undefined) return true;

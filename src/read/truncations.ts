@@ -17,8 +17,8 @@ interface LoggedTruncation {
 interface StreamTruncations {
   count: number;
   /**
-   * The truncations that still matter. A truncation replaces all earlier ones to the same or a higher offset, so the
-   * list ascends in every field.
+   * The truncations that still matter. A new truncation removes from this list all earlier ones whose offset is the
+   * same or higher, so the list ascends in every field.
    */
   readonly lowest: LoggedTruncation[];
 }

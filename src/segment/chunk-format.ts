@@ -6,10 +6,11 @@
  * Because scans skip the segment's header and footer, an intact chunk from another object could pass as valid. So a
  * chunk's checksum is the xxh64 of its bytes XOR the hash of the object key, which is never reused. A merge can then
  * bind a chunk to its new object by changing eight bytes. These designs were rejected:
- * - Seeding the hash with the key, or storing the key's hash in the chunk, would make merges hash everything again.
- * - Including the store id would make a restore, which assigns a new id, change every chunk.
- * - A checksum for each run would fail only after records have been delivered.
- * - Reading the header or the footer first would add a request for each object.
+ * - Seeding xxh64 with the key, or storing the key's hash among the checked bytes, would make a merge hash each chunk
+ *   that it copies a second time.
+ * - Mixing the store's id into the checksum would make the restore of a backup under a new id change every chunk.
+ * - One checksum for a whole run could be compared only at the run's end, after its records have been delivered.
+ * - Checking the object's identity in the segment's header or footer before a scan would add a request for each object.
  */
 import { alignUp, readInt64, readUint64, writeInt64, writeUint64 } from '../base/bytes.ts';
 import { CHUNK_VERSIONS } from '../base/format-versions.ts';
@@ -26,7 +27,7 @@ export const CHUNK_MAGIC = 0x4b43524d;
 /** The newest version of a chunk that this code reads. */
 export const CHUNK_VERSION: number = CHUNK_VERSIONS.packed;
 export const CHUNK_HEADER_BYTES = 88;
-/** Chunks begin at multiples of this, so that the frames of an uncompressed body are aligned in the file. */
+/** Chunks begin at multiples of this many bytes, so that the frames of an uncompressed body are aligned in the file. */
 export const CHUNK_ALIGNMENT = 8;
 /** The checksum covers everything from here to the end of the chunk. */
 export const CHUNK_CHECKED_FROM = 8;
@@ -37,7 +38,7 @@ export const CHUNK_TYPE = {
   records: 1,
   /** Changes of tracking in the body: written only when a run has no records to carry them in a trailer. */
   trackingDelta: 2,
-  /** The whole tracking state in the body: nothing older is needed. */
+  /** The stream's whole tracking in the body, so that the tracking in its earlier chunks is no longer needed. */
   trackingSnapshot: 3,
 } as const;
 export type ChunkType = (typeof CHUNK_TYPE)[keyof typeof CHUNK_TYPE];
@@ -45,7 +46,7 @@ export type ChunkType = (typeof CHUNK_TYPE)[keyof typeof CHUNK_TYPE];
 export const CHUNK_FLAG = {
   /** Offsets count from the first offset of the run, which only the coordinator knows. */
   relative: 1,
-  /** A frame has records with headers. */
+  /** At least one record has headers, which are the user's named values beside its key and value. */
   headers: 2,
 } as const;
 

@@ -43,7 +43,7 @@ export interface ChunkPlace {
 export interface StoredChunk {
   readonly objectKey: string;
   readonly position: number;
-  /** As stored, except that the base of its run was added to the first offset and frame base of a relative chunk. */
+  /** The header as it is stored, except that in a relative run the base was added to `firstOffset` and `frameBase`. */
   readonly header: ChunkHeader;
   /** The whole chunk, header and padding included. */
   readonly bytes: Uint8Array;
@@ -123,8 +123,8 @@ export function ownChunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Arra
 }
 
 /**
- * As `chunkBody`, but the body is decompressed only as far as the caller asks with `reach`. The bytes are valid until
- * this thread decodes another chunk.
+ * As `chunkBody`, but the body is decompressed on demand: `reach(end)` makes its first `end` bytes available. The bytes
+ * are valid until this thread decodes another chunk.
  */
 export function lazyChunkBody(chunk: StoredChunk): LazyBytes {
   const body = restored(chunk, decompressLazily);

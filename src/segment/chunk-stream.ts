@@ -1,6 +1,6 @@
 /**
  * Streams the chunks in a byte range of a segment. It needs no footer, because the coordinator knows each run's range.
- * It holds only two reads and the current chunk in memory.
+ * It holds only the current chunk and the buffers of two reads in memory: the current read and the next.
  */
 import { assert } from '../base/assert.ts';
 import { alignUp } from '../base/bytes.ts';
@@ -57,7 +57,10 @@ export interface ChunkRange {
    * chunk.
    */
   readonly joined?: SpareMemory;
-  /** Keeps uncompressed chunks valid even with `memory`, for callers that hand out views of such a chunk's body. */
+  /**
+   * If true, a chunk that is stored uncompressed stays valid even with `memory`, because its buffer is not returned to
+   * the pool. This is for callers that hand out views of such a chunk's body.
+   */
   readonly keepsUncompressed?: boolean;
 }
 
@@ -200,7 +203,7 @@ class ChunkCursor {
   }
 
   async #advance(): Promise<void> {
-    // Give the buffer back first, so that the read ahead that `next` starts can reuse it.
+    // Give the buffer back first, so that the read which `ReadAhead.next` starts in advance can reuse it.
     this.#recycleCurrent();
     this.#current = await this.#reads.next();
   }

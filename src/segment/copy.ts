@@ -54,8 +54,9 @@ export async function copySegment(
 }
 
 /**
- * Whether the segment in `source` is a copy of the original with the given store id and checksum. `position` is where
- * the footer begins.
+ * Whether the segment in `source` was copied from an original that had this `storeId` and this footer `checksum`. The
+ * copy may have another store id, so its footer is hashed with the original's id put back. `position` is where the
+ * footer begins.
  */
 export async function isCopyOf(
   source: SegmentSource,
@@ -89,7 +90,8 @@ async function copyContent(
   const { position, checksum } = reader.footer;
   await output.putAll(new Uint8Array(position - output.position));
   const end = await readRange(source, objectKey, position, source.size - position);
-  // The footer was just read a second time, so the reader's checks do not cover these bytes. Check them again.
+  // The footer was just read a second time, so the checks of `SegmentReader.open` do not cover these bytes. Check them
+  // again.
   parseTail(end, source.size, objectKey);
   if (checksumOf(end) !== checksum || storedChecksum(end) !== checksum)
     throw segmentCorrupt(objectKey, position, 'the footer differs between two reads');

@@ -142,7 +142,10 @@ function checkFooterHeader(footer: Uint8Array, place: FooterPlace, expected: Exp
   }
 }
 
-/** Checks that the runs leave no bytes and no chunks out between them, and are ordered by stream and offset. */
+/**
+ * Checks that the runs account for every byte of chunks and every entry of the chunk index, and are ordered by stream
+ * and offset.
+ */
 function* checkRunTable(footer: SegmentFooter, position: number, objectKey: string): Sliced<void> {
   let byteOffset = SEGMENT_HEADER_BYTES;
   let firstChunk = 0;

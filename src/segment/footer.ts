@@ -41,7 +41,7 @@ export class SegmentFooter {
   readonly runsEnd: number;
   /** The footer's byte position in the segment. */
   readonly position: number;
-  /** Milliseconds since the epoch. */
+  /** Milliseconds since 1970. */
   readonly createdAt: number;
   readonly storeId: Uint8Array;
   /** The hash of the object key, which is part of each chunk's checksum. */

@@ -9,12 +9,15 @@
  * tracking. The body holds *frames*, which are batches of one stream's records in the same encoding as in the WAL. A
  * *packed* body holds them as columns compressed with zstd. A *tracking chunk* has only tracking. A chunk *covers* a
  * range of offsets, some of which may have no record. In a *relative* run the offsets count from 0, because the
- * coordinator assigns the real first offset, the *base*, only at the commit. *User bytes* are keys, values and headers.
+ * coordinator assigns the real first offset, the *base*, only at the commit. *User bytes* are the keys, values and
+ * headers of records. The *object key* is the segment's name in the object store. The footer's *run table* has an entry
+ * for each run, and its *chunk index* one for each chunk.
  *
  * `SegmentWriter` writes front to back to a *sink*: the header, then each run's chunks, which `FrameChunker` fills,
- * then the footer and the tail, and last it commits the object. Readers fetch byte ranges from a *source*. A scan gets
- * a run's range from the coordinator, and needs only the chunks (`chunk-stream.ts`). A search within a run first opens
- * the footer, which the tail locates (`reader.ts`). `verify.ts` and `copy.ts` check every byte.
+ * then the footer and the tail, and last it commits the object. Readers fetch byte ranges from a *source*. A *scan*,
+ * which reads a run's chunks in order, gets the run's range from the coordinator, and needs only the chunks
+ * (`chunk-stream.ts`). A search within a run first opens the footer, which the tail locates (`reader.ts`). `verify.ts`
+ * and `copy.ts` check every byte.
  *
  * Invariants:
  * - Each chunk of a run begins at the offset where the previous one ends.
@@ -34,7 +37,10 @@ export const SEGMENT_MAGIC = 0x4753524d;
 export const FOOTER_MAGIC = 0x5446524d;
 export const TAIL_MAGIC = 0x4e45524d;
 export const SEGMENT_VERSION: number = SEGMENT_VERSIONS.plain;
-/** The version that writers put in the footer and the tail. It allows a stream to have several relative runs. */
+/**
+ * The format version that writers put in the footer and the tail. Unlike the earlier version, it allows several
+ * relative runs of one stream in a segment.
+ */
 export const SPLIT_RUNS_VERSION: number = SEGMENT_VERSIONS.splitRuns;
 export const STORE_ID_BYTES = 16;
 
@@ -44,11 +50,11 @@ export const RUN_BYTES = 112;
 export const INDEX_ENTRY_BYTES = 32;
 export const TAIL_BYTES = 32;
 
-/** One read of this many bytes at the end opens most segments. */
+/** A reader opens a segment by reading this many bytes at its end, which usually hold the whole footer and the tail. */
 export const TAIL_READ_BYTES: number = 64 * 1024;
 /**
- * In a large segment, that read takes the segment's size divided by this instead. That is enough for an index entry for
- * every 16 KiB, which is about what a full chunk of JSON takes when compressed.
+ * A reader opens a segment by reading its size divided by this, if that is more than `TAIL_READ_BYTES`. That covers the
+ * chunk index if chunks average 16 KiB, which is about what a full chunk of JSON takes when compressed.
  */
 export const TAIL_READ_DIVISOR = 384;
 
@@ -126,11 +132,12 @@ export const INDEX_FIELD = {
 } as const;
 
 /**
- * Lateness lets a read by time skip chunks. A run up to this size states none, because reading all of it costs little
- * more than reading the footer and one chunk.
+ * A run up to this size stores a lateness of 0, which means unknown (see `delayOf`). A lateness lets a read with a
+ * range of timestamps skip chunks, but reading all of such a run costs little more than reading the footer and one
+ * chunk.
  */
 export const SMALL_RUN_BYTES: number = 256 * 1024;
-/** The highest lateness. Its delay covers the distance between any two timestamps. */
+/** The highest lateness. Its `delayOf` is at least the distance between any two timestamps. */
 export const LATENESS_MAX = 56;
 
 /**
@@ -158,7 +165,7 @@ export interface FooterRun extends SegmentRun {
 export interface SegmentFacts {
   readonly storeId: Uint8Array;
   readonly objectKey: string;
-  /** Milliseconds since the epoch, by the clock of the store. */
+  /** When the segment was written, in milliseconds since 1970, as the store's clock told the time. */
   readonly createdAt: number;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Divides the frames of one run into chunks, whose size depends on the `ChunkForm`. Flushes and compaction jobs add the
- * frames. The chunker copies them into the *open chunk*, which lies in the memory where the segment's writer compresses
- * it.
+ * Divides the frames of one run into chunks, whose size depends on the `ChunkForm`: chunks hold about 64 KiB
+ * uncompressed, or 16 KiB in the form `small`, and those of the form `zstd` are packed. Flushes and compaction jobs add
+ * the frames. The chunker copies them into the *open chunk*, the one being filled, which lies in the memory where the
+ * segment's writer compresses it.
  */
 import { assert } from '../base/assert.ts';
 import { decompressForNow } from '../codec/compression.ts';
@@ -19,13 +20,13 @@ const NO_TRAILER = new Uint8Array(0);
 type FramePlace = Pick<FrameHeader, 'firstOffset' | 'offsetSpan' | 'frameBytes' | 'recordCount' | 'userBytes'>;
 
 /**
- * Packing joins adjacent frames into one, so a chunk to be packed is sized by its records rather than by its frames.
- * This is the allowance for the header and the padding of one record.
+ * Packing joins adjacent frames into one, which drops their frame headers. So the size of a chunk to be packed is
+ * estimated as its user bytes, plus this many bytes for each record's own header and padding.
  */
 const JOINED_RECORD_BYTES = 20;
 /**
- * Limits the frames of a chunk to be packed, because packing does not join the frames of publishers or frames with
- * gaps.
+ * The most bytes of frames, before joining, in a chunk to be packed. The estimate by `JOINED_RECORD_BYTES` can be far
+ * too low, because packing does not join frames that a publisher wrote or that have offsets without records.
  */
 const UNJOINED_BYTES_MAX: number = 2 * CHUNK_RAW_BYTES_TARGET;
 
@@ -72,8 +73,8 @@ export class FrameChunker {
   /** Adds the frame that lies at `at` in `source`, whose view is `view`, by copying it. */
   add(source: Uint8Array, view: DataView, at: number, header: FrameHeader): void {
     assert(this.fits(header), 'the open chunk was written before');
-    // Copy before counting. The copy brings the frame into the CPU cache, so the walk over its records has no cache
-    // misses.
+    // The copy comes first because it brings the frame into the CPU cache, so that `#count`, which reads each record's
+    // timestamp, has no cache misses.
     this.#writer.memory.gather(source, at, header.frameBytes, view);
     this.#count(view, at, header);
   }
@@ -159,8 +160,9 @@ export class FrameChunker {
 
   /**
    * Writes the open chunk, which must hold a frame or cover offsets. Returns the number of chunks written, which is
-   * more than one if the covered offsets exceed `CHUNK_OFFSETS_MAX`. The last chunk gets the `trailer`. Each chunk
-   * states at least `epoch`, so that a run can record its stream's epoch even if all its frames are older.
+   * more than one if the covered offsets exceed `CHUNK_OFFSETS_MAX`. The last chunk gets the `trailer`. Each chunk's
+   * header gets the highest epoch of its frames, or `epoch` if that is higher. A run can thus record a truncation after
+   * which nothing was appended.
    */
   async write(trailer: Uint8Array = NO_TRAILER, epoch = 0): Promise<number> {
     assert(this.pending, 'a chunk holds a frame or covers offsets');
@@ -175,7 +177,8 @@ export class FrameChunker {
   }
 
   /**
-   * As `write`, but synchronous. The offsets must fit one chunk, and the writer's `takesNow` must have returned true.
+   * As `write`, but synchronous. The offsets must fit one chunk, and `SegmentWriter.takesNow` must have confirmed that
+   * the output has room for it.
    */
   writeNow(trailer: Uint8Array, epoch: number): void {
     assert(this.pending && this.#nextOffset - this.#firstOffset <= CHUNK_OFFSETS_MAX, 'what is open is one chunk');

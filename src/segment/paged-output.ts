@@ -9,14 +9,12 @@ import { SpareMemory } from '../base/spare-memory.ts';
 import { KIB, MIB } from '../limits/limits.ts';
 import type { SegmentSink } from './sink.ts';
 
-/**
- * The size of every write but the last. Larger writes gained little on any disk measured, and smaller ones cost more
- * syncs.
- */
+/** The default size of every write but the last. Larger writes were hardly faster on any disk measured. */
 export const OUTPUT_BUFFER_BYTES: number = MIB;
 
 /**
- * A smaller size for a flush's writes, so that other writes to the same disk, such as the WAL's, wait less behind each.
+ * The smaller size that a flush uses while appends are few. A write to the WAL on the same disk may have to wait for
+ * one write of the segment, and that wait is then shorter.
  */
 export const GENTLE_WRITE_BYTES: number = 128 * KIB;
 
@@ -24,8 +22,8 @@ export const GENTLE_WRITE_BYTES: number = 128 * KIB;
 const COPIED_BUFFER_BYTES: number = 128 * 1024;
 
 /**
- * Buffers of ended outputs, kept for reuse. Aligned buffers are WebAssembly memories, and each of those reserves
- * gigabytes of address space.
+ * Buffers of ended outputs, kept for reuse because new ones are expensive: a page-aligned buffer is allocated as a
+ * WebAssembly memory, and each of those reserves gigabytes of address space.
  */
 const pages = new SpareMemory(8, allocatePages);
 

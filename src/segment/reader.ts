@@ -26,8 +26,8 @@ import { readRange, type SegmentSource } from './source.ts';
 const CHUNK_MEMORY_BYTES_MIN: number = 128 * KIB;
 
 /**
- * A larger footer is validated with pauses that let the event loop run. Such footers are validated one at a time,
- * because several together would hold up each turn of the event loop for longer.
+ * A footer larger than this is validated with pauses that let the event loop run. Such footers are validated one at a
+ * time, because several together would hold up each turn of the event loop for longer.
  */
 const FOOTER_BYTES_AT_ONCE: number = 256 * KIB;
 const largeFooters = new Turns();
@@ -92,8 +92,9 @@ export class SegmentReader {
   }
 
   /**
-   * As `chunk`, but synchronous. It reads into the thread's shared buffer, `memoryInPlace`. Returns `undefined` if the
-   * chunk is large or the source cannot read synchronously.
+   * As `chunk`, but synchronous. It reads into a buffer that the whole thread shares, so the caller must be done with
+   * the chunk before it awaits anything. Returns `undefined` if the chunk is large or the source cannot read
+   * synchronously.
    */
   chunkNow(index: number, base: number): StoredChunk | undefined {
     const { position, bytes } = this.footer.chunk(index);
@@ -116,8 +117,8 @@ export class SegmentReader {
     const length = run.byteOffset + run.byteLength - position;
     const { objectKey } = this;
     const { keyHash } = this.footer;
-    // The fields are listed one by one, because an object spread would leave a kilobyte in V8's old generation for each
-    // run.
+    // The fields are listed one by one, because an object spread here would leave, for each run, a kilobyte of garbage
+    // that only a full collection frees.
     const { base = 0, readBytes = STREAM_READ_BYTES } = range;
     const chunks = { base, readBytes, objectKey, keyHash, position, length, streamId: run.streamId };
     for await (const chunk of streamChunks(this.#source, chunks)) {

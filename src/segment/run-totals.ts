@@ -1,5 +1,5 @@
 /**
- * Adds up a run's totals from its chunk headers. The writer fills the footer with them, and `verify` recomputes them
+ * Adds up a run's totals from its chunk headers. The writer fills the footer with them, and `verify.ts` recomputes them
  * with this same class, so that the two can never count differently.
  */
 import { CHUNK_FLAG, type ChunkHeader, trackingBytesOf } from './chunk-format.ts';
@@ -30,7 +30,9 @@ export class RunTotals {
     return this.#chunks;
   }
 
-  /** The largest timestamp so far, as the chunk index keeps it. */
+  /**
+   * The largest timestamp so far, or `NO_TIMESTAMP` before the first record. The chunk index stores it for each chunk.
+   */
   get latestTimestamp(): number {
     return this.#records === 0 ? NO_TIMESTAMP : this.#lastTimestamp;
   }

@@ -30,7 +30,10 @@ export interface SegmentReport {
 
 /** A report stops at this many problems. */
 const PROBLEMS_MAX = 1000;
-/** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
+/**
+ * Roughly how many microseconds it takes to check a chunk, and each byte of its body. A `Slicer` adds these up, and
+ * lets the event loop run every few milliseconds.
+ */
 const WORK = { chunk: 20, byte: 1 / 256 };
 
 /**
@@ -146,7 +149,7 @@ function checkSummary(objectKey: string, claimed: FooterRun, counted: FooterRun)
   }
 }
 
-/** The frames of a records chunk must add up to what its header says. */
+/** Checks that a chunk's frames agree with its header on the stream, the offsets, and the records and user bytes. */
 function checkFrames(chunk: StoredChunk, body: Uint8Array): void {
   const { header, objectKey, position } = chunk;
   if (header.type !== CHUNK_TYPE.records) return;

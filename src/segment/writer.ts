@@ -1,7 +1,8 @@
 /**
  * Writes a segment front to back. Whatever the segment's size, the writer holds only two output buffers, one chunk and
- * the footer. It usually runs in a worker of a flush or a compaction job, and the thread must have called
- * `loadChecksum`. Callers either pass a chunk's body, or first *gather* it by copying frames into `memory`.
+ * the footer. It usually runs in a worker of a flush or a compaction job, and the thread must have awaited
+ * `loadChecksum`, which loads the hash function. Callers either pass a chunk's body, or first *gather* it by copying
+ * frames into `memory`.
  *
  * Callers must await each call before the next. After any error only `abort` is allowed.
  */
@@ -72,7 +73,8 @@ export interface ChunkFacts {
 /** A chunk whose body the caller passes, instead of gathering it in the writer's memory. */
 export interface ChunkInput extends ChunkFacts {
   /**
-   * Whole frames, or the tracking of a tracking chunk. It may be shared memory, but must not change during the call.
+   * Whole frames, or the tracking of a tracking chunk. It may lie in a `SharedArrayBuffer`, but must not change during
+   * the call.
    */
   readonly body: Uint8Array;
 }
@@ -85,7 +87,10 @@ export interface WrittenSegment {
   readonly bytes: number;
   /** The footer's checksum. It covers every chunk's checksum, and so the whole segment. */
   readonly checksum: bigint;
-  /** The runs are decoded only when this is read, because a flush already has them from `endRun`. */
+  /**
+   * The entries of the run table. They are decoded only when this is read, because a flush gets them from `endRun` and
+   * never reads it.
+   */
   readonly runs: readonly FooterRun[];
 }
 
@@ -343,8 +348,9 @@ export class SegmentWriter {
 }
 
 /**
- * Writes the gathered body to `at`. Each codec that is slower to read is used only if it saves enough: LZ4 against no
- * compression, and packing against the better of those two.
+ * Writes the gathered body to `at`. Compression makes reading slower, so it must save at least an eighth of the bytes.
+ * LZ4 is used if it saves that much of the uncompressed body. Packing, if it was requested, is used if it saves that
+ * much of what would be stored otherwise.
  */
 function storeBody(
   memory: ChunkMemory,
