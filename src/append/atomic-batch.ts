@@ -1,7 +1,7 @@
 /**
  * An atomic batch: appends to several streams that enter the log in one block. The block's checksum makes a crash keep
- * all of them or none, so a batch needs no commit marker, but it must fit one slot. Its conditions are checked as it
- * enters the ring, so they also hold if it had to wait.
+ * all of them or none, so a batch needs no commit marker, but it must fit one slot. Its conditions, such as the offset
+ * that an append expects to get, are checked by a *judge* in the batch's turn, so they also hold if it had to wait.
  */
 import { assert } from '../base/assert.ts';
 import { alignUp } from '../base/bytes.ts';
@@ -111,8 +111,8 @@ export class AtomicBatch {
     const block = producer.blockSequence;
     for (const { stream, group } of this.appends) {
       this.#firstOffsets.push(stream.nextOffset);
-      // The batch's size was computed for frames of full size, so that its limit does not depend on a stream's
-      // compression. Small frames would need more headers than were counted.
+      // A stream with LZ4 compression normally gets small frames. The batch's size was computed for frames of full
+      // size, so that its limit does not depend on compression, and it has no room for the headers of more frames.
       const { hasSmallFrames = false } = stream;
       stream.hasSmallFrames = false;
       assert(group.place(appender, stream, 0, now) === group.length, 'a batch has room for its records');
@@ -129,8 +129,8 @@ export class AtomicBatch {
 
   /**
    * Returns the first offsets, or throws the refusal. The lane calls this once the log is durable up to the batch, even
-   * for a refusal. A caller who is told of a conflict can therefore read the records that won, and a crash cannot undo
-   * them.
+   * for a refusal. A caller who is told that other records took the expected offset can therefore read those records,
+   * and a crash cannot undo them.
    */
   outcome(): number[] | Promise<number[]> {
     if (this.#refusal !== undefined) throw this.#refusal;

@@ -3,19 +3,21 @@
  * server each request is a tick of its own. A block for each request would waste the ring and the WAL, and multiply
  * flushes. So the ticks of one turn of the event loop share a block, which closes in `setImmediate`. Between the ticks
  * the block is parked, because a later callback may run for long or never return, and that must not keep earlier
- * appends off the disk or hold up a trim.
+ * appends off the disk, or hold up a trim on another thread that waits for them.
  *
  * A lane is *busy* for 100 ms after a turn in which several ticks appended. This class makes three exceptions:
  * - If the lane is not busy, or the last turn had only one appending tick, the block closes after the turn's first
  *   tick.
  * - In a busy lane, a block smaller than a page is *held* while a WAL write is pending, and for one more turn after
- *   that write's acknowledgements. Without that turn, a few clients settle into two groups, each of which waits for the
- *   other's sync. A simulated lane holds no block.
+ *   that write's acknowledgements. That turn lets the clients that were just answered add their next requests. Without
+ *   it, a few clients would split into two sets that take turns, each waiting for the other's sync as well as its own.
+ *   The lane of a simulated store, as used in tests, holds no block.
  * - `process.exit()` on the store's thread closes a parked block and waits for the WAL.
  *
- * `RingProducer` closes a block earlier if it is full, its slot is sealed, its tick makes many calls, a replica holds
- * back writes, or an idle WAL worker can start on it (`offer`). The WAL worker closes a block that it finds parked
- * twice. A diskless lane has no `BlockCloser`, so its blocks close only when they are full or their slot is sealed.
+ * `RingProducer` closes a block earlier if it is full, its slot is sealed, its tick makes many calls, the store must
+ * check with its replica before it writes, or an idle WAL worker can start on it (`offer`). The WAL worker closes a
+ * block that is parked at two of its checks in a row. A diskless lane has no `BlockCloser`, so its blocks close only
+ * when they are full or their slot is sealed.
  */
 import { atExit } from '../base/at-exit.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';
@@ -29,8 +31,9 @@ const BUSY_TIME = 100;
 const EXIT_PATIENCE = 250;
 
 /**
- * Says whether the lane belongs to the store's thread, to a producer thread or to a simulated store. A simulated WAL
- * runs on the lane's own thread, and its ring may be reused right after the turn of the event loop.
+ * Says whether the lane belongs to the store's thread, to a producer thread or to a simulated store. A simulated store
+ * writes its WAL on the lane's own thread, and another store may reuse its ring right after the current turn of the
+ * event loop.
  */
 export type LaneRole = 'store' | 'producer' | 'simulated';
 
@@ -88,7 +91,8 @@ export class BlockCloser {
   durable(): void {
     if (this.#cancelExit !== undefined && !this.#producer.hasOpenBlock && !this.#isWriting) this.stop();
     if (this.#isHeld) setImmediate(this.#answered);
-    // The turn's only tick has been answered, so a further append in this turn is sequential and counts as the first.
+    // The turn's only tick has been answered. A further tick in this turn is then probably the same caller going on,
+    // not a concurrent one, so it counts as the turn's first tick again.
     else if (this.#ticks === 1 && !this.#producer.hasOpenBlock && !this.#isWriting) this.#ticks = 0;
   }
 

@@ -4,10 +4,10 @@
  * read, which is cheaper than checking each record for getters. Plain strings and buffers run no user code, and go
  * straight into the ring.
  *
- * A single append's key and headers are encoded before it touches the ring, for the same reason.
+ * Likewise, a single `append` encodes its key and headers, which may have getters, before it touches the ring.
  *
- * Each getter is read once, and buffers are copied afterwards. So a getter must not overwrite a buffer that was passed
- * directly in the same call, or depend on another getter.
+ * Each getter is read once, but a buffer may be copied only after further getters have run. So a getter must not
+ * overwrite a buffer that the same call passes without a getter, nor rely on the order in which getters run.
  */
 import { isProxy } from 'node:util/types';
 import type { KeyField } from '../record/header-format.ts';

@@ -21,7 +21,7 @@ interface Entry {
 
 /**
  * The result of a commit for one run: the `shift` to add to its local offsets, or the error that refused it. The shift
- * is `DUPLICATE` if another process had already stored the records.
+ * is `DUPLICATE` if the records are a publisher's, and another process had already stored them.
  */
 export type RunOutcome = ({ readonly shift: number } | { readonly refused: MillraceError }) & {
   /** First local offset of the run. */
@@ -110,8 +110,9 @@ export class CommitDurability implements Durability {
   }
 
   /**
-   * Returns the outcome of the run in which the call's records begin, and fills the call's `splits`. If a later run of
-   * the call was refused, it returns that outcome, and if the stream was deleted, `undefined`.
+   * Returns the outcome of the run in which the call's records begin, and adds to the call's `splits` the real offset
+   * at which each of its later runs begins. If a later run of the call was refused, it returns that outcome, and if the
+   * stream was deleted, `undefined`.
    */
   #outcomeOf({ streamId, offset, splits }: Entry): RunOutcome | undefined {
     for (const outcomes of this.#outcomes) {
@@ -126,8 +127,9 @@ export class CommitDurability implements Durability {
       // Within a slot generation, only the first records of an append can be duplicates, and the next run has the rest.
       // If all are duplicates, the split that is added below lies beyond the append's end and has no effect.
       const rest = isDuplicate(outcome.shift) ? runs[at + 1] : undefined;
-      // A conflict refuses all of a publisher's records in a run. So a conflict that follows duplicates belongs to
-      // another append, and must not fail this one.
+      // A conflict means that another process has used or passed a publisher's ids. It refuses all of that publisher's
+      // records in a run, never just those that follow duplicates. So a conflict here belongs to another append, and
+      // must not fail this one.
       if (rest !== undefined && 'refused' in rest && rest.refused.code !== 'ERR_MILLRACE_CONFLICT') return rest;
       if (rest !== undefined && 'shift' in rest) {
         splits?.unshift({ index: rest.localOffset - offset, offset: rest.localOffset + rest.shift });

@@ -1,4 +1,7 @@
-/** `append` and `appendMany` with an `expectedOffset`, for the streams of a store and of a producer. */
+/**
+ * `append` and `appendMany` with an `expectedOffset`, which store nothing unless their first record gets that offset. A
+ * store and its producers both use these functions.
+ */
 import type { AppendKey } from '../record/text-key.ts';
 import type { RecordValue } from '../record/record-input.ts';
 import { copyRecord, plainRecord } from '../record/record-snapshot.ts';
@@ -8,8 +11,8 @@ import type { Lane } from './lane.ts';
 /** What a conditional append needs from its store or producer to check the expected offset. */
 export interface Judges {
   /**
-   * Tells the next offset that this process would assign in a stream. It is -1 if the coordinator assigns offsets at
-   * the commit, and so matches no expected offset.
+   * Tells the next offset that this process would assign in a stream. In a diskless store it is -1, which matches no
+   * expected offset, because only the coordinator can check the condition, at the commit.
    */
   readonly tail: { assignedEnd(stream: NamedStreamState): { readonly nextOffset: number } };
   judge(appends: readonly BatchAppend[]): BatchJudge;

@@ -4,7 +4,7 @@
  *
  * `WalDurability` waits with `Atomics.waitAsync` on the counter of durable blocks that the WAL worker keeps in shared
  * memory. Such a wait does not keep a process alive, so the lane tells its owner while appends are pending, and the
- * owner references the WAL worker for that time.
+ * owner keeps the process alive for that time by calling `ref()` on the WAL worker.
  */
 import { nextTick } from '../base/event-loop.ts';
 import type { LaneWords } from '../ring/lane-words.ts';
@@ -68,8 +68,8 @@ export interface DurabilityObserver {
   /** Reports whether any append waits to become durable. */
   waiting(waits: boolean): void;
   /**
-   * Returns a promise if the acknowledgements of a finished WAL write must be delayed until it resolves. The promise
-   * never rejects.
+   * Returns a promise if callers must be slowed down to save memory. The acknowledgements of a finished WAL write then
+   * wait until it resolves. It never rejects.
    */
   delay?(): Promise<void> | undefined;
 }

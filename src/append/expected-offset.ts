@@ -48,7 +48,8 @@ export function endsAfter(appends: readonly BatchAppend[]): Map<WritableStreamSt
 }
 
 /**
- * Returns a judge that only checks expected offsets. It suits a batch without consumer offsets in a store with a WAL.
+ * Returns a `BatchJudge` that refuses the batch if an append would miss its expected offset, and does nothing else. It
+ * suits a batch without consumer offsets in a store with a WAL.
  */
 export function conditionsJudge(appends: readonly BatchAppend[]): BatchJudge {
   return {

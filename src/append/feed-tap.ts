@@ -68,7 +68,10 @@ export class FeedTap {
   readonly #clock: Clock;
   /** The store's feeds, sorted by the length of their prefixes, shortest first. */
   #feeds: readonly TappedFeed[] = NO_FEEDS;
-  /** Each membership, by its feed with the longest prefix. That prefix determines the membership's other feeds. */
+  /**
+   * Each membership, by its feed with the longest prefix. Its other feeds follow from that one: they are those whose
+   * prefixes are a start of that prefix.
+   */
   readonly #memberships = new Map<TappedFeed | undefined, Membership>();
   /** The feeds that the open frame's stream is in. */
   #entered: readonly TappedFeed[] = NO_FEEDS;
@@ -99,8 +102,8 @@ export class FeedTap {
   }
 
   /**
-   * If `opened` is a feed's index, which has just been opened as a stream, the tap uses that state object from now on.
-   * It gives the object the index's current end.
+   * Called when a stream has been opened. If it is a feed's index, `opened` replaces the state object that the tap has
+   * used for the index so far, and takes over its `nextOffset`.
    */
   adopt(opened: TappedStream): void {
     const feed = this.#feeds.find(({ index }) => index.streamId === opened.streamId);

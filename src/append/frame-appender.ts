@@ -52,8 +52,8 @@ export interface WritableStreamState {
   /** Offset of the next record. */
   nextOffset: number;
   /**
-   * In a diskless store, the number of records that `nextOffset` counts although their batch was refused or still may
-   * be.
+   * In a diskless store, `nextOffset` advances when an atomic batch is placed, but the coordinator may refuse the batch
+   * at the commit, as for a wrong expected offset. This counts the records of refused and of undecided batches.
    */
   unconfirmedRecords?: number;
   epoch: number;
@@ -62,7 +62,8 @@ export interface WritableStreamState {
   /** Bytes of tracking frames and publishers' tags appended since the store was opened. */
   trackingBytes: number;
   /**
-   * Whether the stream's open frame has taken a second record, so that the next text record is worth passing to `join`.
+   * Whether the stream's open frame has taken a second record, so that more are likely to follow, and the next record
+   * made of strings is worth passing to `join`.
    */
   joinsText?: boolean;
 }
@@ -81,12 +82,13 @@ export interface PublisherTag {
 /** The extra bytes that a frame's end may need, because records are padded to 4 bytes but frames to 8. */
 const FRAME_PADDING = 4;
 /**
- * If key and headers are longer than this, a text value is measured exactly. With the usual estimate, a valid record
- * could seem too large for the smallest slot.
+ * A string value normally reserves three bytes for each character. If key and headers are longer than this, the value
+ * is measured exactly instead, or a valid record could seem too large for the smallest slot.
  */
 const ESTIMATED_KEY_BYTES_MAX = 32 * 1024;
 /**
- * Joined text that is not ASCII has to be written twice. After that has happened, this many frames do not join text.
+ * `writeJoined` assumes one byte for each character, and has to write the records again if they are not ASCII. After
+ * that has happened, no records are joined in this many frames.
  */
 const UNJOINED_FRAMES = 32;
 assert(FRAME_BYTES_TARGET <= KEY_BYTES_MAX, 'a key that fits an open frame is not too long');
@@ -143,7 +145,7 @@ export class FrameAppender {
   #publishingId = 0;
   /** The stream of the last frame, if only `suspend` has ended that frame, so that `#reopen` may continue it. */
   #suspended: WritableStreamState = NO_STREAM;
-  /** How many records of the open frame were reported to the feeds before the frame was reopened. */
+  /** How many records of the open frame got their feed entries before the frame was reopened. */
   #told = 0;
   /** The joined records. They have their offsets, but are still to be written at `#end`. */
   readonly #run = new TextRun();
@@ -175,8 +177,8 @@ export class FrameAppender {
   }
 
   /**
-   * Gives a text record its offset, and leaves the writing to `writeJoined`. The value need not be checked. Returns
-   * false, with nothing appended, unless the record is sure to be valid and fits the open frame.
+   * Gives a text record its offset, and leaves the writing to `writeJoined`. The caller need not have validated the
+   * value. Returns false, with nothing appended, unless the record is sure to be valid and fits the open frame.
    */
   join(
     stream: WritableStreamState,
@@ -205,9 +207,9 @@ export class FrameAppender {
   }
 
   /**
-   * A fast path of `append` that writes a string key straight into the open frame, which saves a third of the call. Key
-   * and value need not be checked. Returns false, with nothing appended, unless the key is ASCII, the value is bytes,
-   * and the record is sure to be valid and fits the open frame.
+   * A fast path of `append` that writes a string key straight into the open frame, which saves a third of an append's
+   * time. The caller need not have validated key and value. Returns false, with nothing appended, unless the key is
+   * ASCII, the value is bytes, and the record is sure to be valid and fits the open frame.
    */
   extendKeyed(
     stream: WritableStreamState,
@@ -242,8 +244,9 @@ export class FrameAppender {
   }
 
   /**
-   * Adds the records from `index` on to the open frame, for as long as they are bare byte values and fit. Returns how
-   * many it added. The caller has checked the records, and has just appended the previous one with `timestamp`.
+   * Adds the records from `index` on to the open frame, for as long as they fit and are plain buffers, not strings or
+   * record objects. Returns how many it added. The caller has checked the records, and has just appended the previous
+   * one with `timestamp`.
    */
   extend(records: readonly RecordInput[], index: number, timestamp: number): number {
     const memory = this.#memory;
@@ -369,8 +372,8 @@ export class FrameAppender {
     if (start < 0) return false;
     this.#memory.bytes.set(content, start + FRAME_HEADER_BYTES);
     const { streamId } = stream;
-    // `nextOffset` is read only now: if the stream is a feed's index, `reserve` may have closed a block and so appended
-    // to it.
+    // `stream.nextOffset` is read only after `reserve`, which may close a block. Closing a block appends entries to the
+    // indexes of feeds, so if `stream` is such an index, its `nextOffset` may just have advanced.
     const offset = kind === FRAME_KIND.tracking ? stream.nextOffset : firstOffset;
     const facts = { ...NO_RECORDS, streamId, firstOffset: offset, epoch, kind };
     const end = finishFrame(this.#memory, start, start + bytes, facts);

@@ -21,8 +21,9 @@ import type { StagedRecords } from './staged-records.ts';
 import { contentBytes } from './staging-arena.ts';
 
 /**
- * A record's timestamp can differ from its frame's by up to 2^31 ms. Counting with half of that leaves a margin for the
- * clock to advance while a group waits in the queue.
+ * The most milliseconds between two timestamps that are counted as fitting one frame. A frame allows 2^31 ms between
+ * its own timestamp and a record's. Half of that leaves a margin for the clock to advance while a group waits in the
+ * queue.
  */
 const TIMESTAMP_SPREAD_MAX: number = 2 ** 30;
 
@@ -41,15 +42,16 @@ export interface GroupSize {
   /** The bytes of keys, headers and values alone. */
   readonly userBytes: number;
   /**
-   * The oldest timestamp, for the warning about expired records. Timestamps before 1973 are left out, because retention
-   * ignores them too.
+   * The oldest timestamp, so that the lane can warn if a record is already older than its stream's maximum age.
+   * Timestamps before 1973 are left out, because such a record's age counts from when it was stored.
    */
   readonly oldest?: number | undefined;
 }
 
 /**
- * Divides records into stretches whose timestamps are close together, and counts the `breaks` between stretches. Within
- * a stretch, a distant timestamp forces a new frame at most once.
+ * Divides records into stretches whose timestamps are close together, and counts the `breaks` between stretches. A
+ * frame that begins in a stretch can hold all of that stretch's timestamps, so timestamps force at most one new frame
+ * for each stretch.
  */
 class TimeStretches {
   breaks = 0;
@@ -135,8 +137,8 @@ export function measureStaged(records: StagedRecords, context: GroupContext): Gr
 }
 
 /**
- * Returns a tighter bound than `measureStaged` does. An atomic batch needs it, because a batch whose bound exceeds the
- * limit is refused.
+ * Returns a tighter bound than `measureStaged` does. An atomic batch needs it, because a batch is refused if its bound
+ * exceeds the largest block.
  */
 export function stagedBatchBytes(records: StagedRecords, context: GroupContext): number {
   let frames = 0;
@@ -164,8 +166,9 @@ export function stagedBatchBytes(records: StagedRecords, context: GroupContext):
  * that the previous frame is full.
  */
 export function withFrames(bytes: number, extraFrames: number, context: GroupContext): number {
-  // Any two neighbouring frames together exceed `FRAME_BYTES_TARGET`, and a stream with small frames fills each to a
-  // quarter of it. So there are at most four frames for each `FRAME_BYTES_TARGET` of records.
+  // Normally, two neighbouring frames together exceed `FRAME_BYTES_TARGET`. A stream with LZ4 compression has smaller
+  // frames, but fills each to a quarter of that. So there are at most four frames for each `FRAME_BYTES_TARGET` of
+  // records.
   const frames = 2 + Math.ceil((4 * bytes) / FRAME_BYTES_TARGET) + extraFrames;
   return bytes + frames * frameOverhead(context);
 }

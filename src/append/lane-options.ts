@@ -53,8 +53,8 @@ export interface LaneOptions {
   /** Streams that readers follow. Default none. */
   readonly followed?: Followed;
   /**
-   * The index of the frames that recovery found before `start`. If it is given, `followed` is ignored, because its
-   * memtable already has one. By default the lane starts with an empty memtable.
+   * The index of the frames that recovery found before `start`. If it is given, `followed` is ignored, because that
+   * memtable was built with its own set of followed streams. By default the lane starts with an empty memtable.
    */
   readonly index?: LaneIndex;
   /** How appends become durable. Default: when the WAL worker says so. */
@@ -70,8 +70,8 @@ export interface LaneObserver {
    */
   heldDue?(): void;
   /**
-   * Called when the open slot has waited for the shortest flush interval, and will wait longer because it has many
-   * streams.
+   * Called when the open slot's flush is put off beyond the usual 10 s, because a slot with many streams is flushed
+   * less often.
    */
   extended?(): void;
   /** Called when more of the log is durable, so that followers can read on. */

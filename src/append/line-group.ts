@@ -1,7 +1,7 @@
 /**
- * The lines of one `appendLines` call, as a group that allocates no object for each line. A WebAssembly routine finds
- * the ends of lines in pieces of 64 KiB. Each piece is split twice, once to measure it and once to place it, so a group
- * that waits for room keeps nothing but its bytes.
+ * `appendLines` appends each line of a text as a record. This is the group for one such call, and it allocates no
+ * object for each line. A WebAssembly routine finds the ends of lines in pieces of 64 KiB. Each piece is split twice,
+ * once to measure it and once to place it, so a group that waits for room keeps nothing but its bytes.
  */
 import { isSharedArrayBuffer } from 'node:util/types';
 import { flat } from '../base/write-text.ts';

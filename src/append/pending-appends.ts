@@ -1,6 +1,7 @@
 /**
- * Lets a trim wait for the appends that were called before it, and fail if one of them is lost. The lost append may be
- * the snapshot that was meant to replace the trimmed records.
+ * Lets a trim wait for the appends that were called before it, and fail if one of them is *lost*: it fails through no
+ * fault of its own, or is aborted. An application may append a summary of its old records and then trim them, and must
+ * not end up with neither.
  *
  * Ordinary appends are not registered here as they are made, because `Lane.earlierAppends` can find them in the ring
  * and the queue when a trim asks.
@@ -124,7 +125,7 @@ function lossOf(error: unknown): MillraceError | undefined {
 
 /**
  * Makes the error for a trim whose earlier append was lost, where the append's own error would mislead the trim's
- * caller.
+ * caller. For example, an abort error would suggest that the trim was aborted.
  */
 export function notTrimmed(fate: string, cause?: unknown): MillraceError {
   const message = `nothing was trimmed, because an earlier append ${fate}: trim again once its records are stored`;

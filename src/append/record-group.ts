@@ -44,7 +44,7 @@ export interface Publishing {
   readonly tag: PublisherTag;
   /**
    * Called when `records` records (by default one) have been placed, with the id and offset of the last. Only from then
-   * on may a snapshot of the stream's tracking contain that id.
+   * on may that id be stored as the publisher's last one, since a stored id claims that its record is in the log.
    */
   placed(publishingId: number, offset: number, records?: number): void;
 }
@@ -70,8 +70,8 @@ export interface RecordGroup extends PlaceableGroup {
    */
   measure(context: GroupContext, blockBytes: number): GroupRoom;
   /**
-   * Returns a copy of the records from `index` on. The copy waits for room, because the caller may change the originals
-   * meanwhile.
+   * Returns a copy of the records from `index` on, to wait in the queue. The originals cannot wait there, because the
+   * caller may change them.
    */
   held(arena: StagingArena, index: number): PlaceableGroup;
 }
@@ -175,8 +175,8 @@ class StagedGroup implements RecordGroup {
       let most = length - index;
       if (published !== undefined) {
         const first = (published.tag.publishingId = published.publishingIds[index] as number);
-        // `placed` reports several records only if their ids are consecutive, because a shared store keeps the ids that
-        // await a commit as ranges. So records whose ids have gaps are placed one by one.
+        // `placed` reports several records only if their ids are consecutive, because a shared store works out the ids
+        // of the earlier ones from the last id and the count. So records whose ids have gaps are placed one by one.
         if (published.publishingIds[length - 1] !== first + most - 1) most = 1;
       }
       seek(cursor, this.#heldFrom !== undefined);

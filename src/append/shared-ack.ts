@@ -7,7 +7,7 @@
  */
 import { type GroupSplit, isDuplicate, offsetAt } from './durability.ts';
 
-/** Learns whether the records were stored before any caller's promise settles. */
+/** Is told whether the records were stored, and is told so before any caller's promise settles. */
 export interface AckWatcher {
   stored(): void;
   failed(error: unknown): void;
@@ -26,7 +26,10 @@ export class SharedAck {
    * that they take as many microtasks as those of a publisher's other calls, and so arrive in call order.
    */
   readonly shift: Promise<number>;
-  /** The lane offset of the first record. The indexes in `splits` count from that record. */
+  /**
+   * The lane offset of the first record. `splits` lists the records at which the stored offsets jump, by indexes that
+   * count from that record.
+   */
   readonly firstOffset: number;
   readonly splits: readonly GroupSplit[];
   readonly #watchers: AckWatcher[] = [];

@@ -1,6 +1,8 @@
 /**
  * A list of records that are encoded as in a frame, back to back and outside the JavaScript heap. They enter the ring
- * with one copy for each frame. Parsed lines, Kafka's batches and lists that must wait for room all take this form.
+ * with one copy for each frame. The form is used for records parsed from lines of text or from a Kafka client's
+ * request, and for records that must wait for room. Their memory is an *arena* (`StagingArena`), a chain of buffers
+ * that is filled in order.
  */
 import { RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import type { FrameMemory } from '../record/frame-writer.ts';
@@ -64,7 +66,7 @@ export class StagedRecords implements StagedTotals {
     return this.arena.allocatedBytes + Float64Array.BYTES_PER_ELEMENT * (this.times?.length ?? 0);
   }
 
-  /** Copies a record of plain data. Throws if its key, headers or timestamp are invalid. */
+  /** Copies a record, which must have no getters. Throws if its key, headers or timestamp are invalid. */
   push(record: RecordInput, publishingId?: number): void {
     if (isBareValue(record)) this.add(null, record, undefined);
     else this.add(keyField(record.key, record.headers), record.value, record.timestamp);
@@ -153,8 +155,8 @@ export class StagedRecords implements StagedTotals {
   }
 
   /**
-   * Copies the records into a batch that can be read. Its timestamps are those of `times`, and its offsets count from 0
-   * unless `offsets` is given.
+   * Copies the records into a `RecordBatch`, the form in which readers get records. Its timestamps are those of
+   * `times`, and its offsets count from 0 unless `offsets` is given.
    */
   toBatch(offsets?: readonly number[]): RecordBatch {
     const copy = this.kept(0, new StagingArena(this.bytes, this.bytes));

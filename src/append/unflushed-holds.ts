@@ -1,6 +1,7 @@
 /**
  * Keeps objects alive, and defers callbacks, until the records that are now in a lane's ring have been flushed. For
- * example, a stream with unflushed state must not be garbage-collected.
+ * example, the object of an open stream must not be garbage-collected while it knows a next offset that the coordinator
+ * does not have yet.
  */
 import type { RingProducer } from '../ring/producer.ts';
 

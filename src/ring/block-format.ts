@@ -24,8 +24,8 @@ export const BLOCK_VERSION: number = WAL_BLOCK_VERSIONS.plain;
 /** The version of a block whose payload is compressed: see `src/wal/compressed-block.ts`. */
 const BLOCK_VERSION_COMPRESSED = WAL_BLOCK_VERSIONS.compressed;
 /**
- * The versions of a plain and of a compressed block in which a record has headers. Releases that know no headers must
- * refuse such blocks.
+ * The versions of a plain and of a compressed block in which a record has headers (pairs of name and value). They have
+ * their own numbers so that older versions of millrace, which cannot read such records, refuse these blocks.
  */
 const BLOCK_VERSION_HEADERS = WAL_BLOCK_VERSIONS.headers;
 const BLOCK_VERSION_HEADERS_COMPRESSED = WAL_BLOCK_VERSIONS.compressedHeaders;

@@ -1,8 +1,8 @@
 /**
- * The memory in which the compressed blocks of a slot generation stay until its flush has committed, so that the flush
- * can reuse them. These *areas* follow the ring's slots. A slot generation takes the first free area, so that no more
- * memory is touched than the unflushed slots need. The compressor writes the areas, and the WAL worker and the flush
- * read them.
+ * The memory in which the compressed blocks of a slot generation stay until it has been flushed, so that the flush can
+ * copy their data into its segment without compressing it again. These *areas* follow the ring's slots. A slot
+ * generation takes the first free area, so that no more memory is touched than the unflushed slots need. The compressor
+ * writes the areas, and the WAL worker and the flush read them.
  */
 import { SLOTS_MAX } from '../limits/limits.ts';
 import { areaBytes, CONTROL_BYTES, type RingGeometry, ringBytes } from './geometry.ts';
@@ -76,7 +76,7 @@ export class CompressedAreas {
   }
 
   /**
-   * The store's thread calls this when a flush has committed. It frees the areas of that slot generation and of all
+   * The store's thread calls this when a flush has finished. It frees the areas of that slot generation and of all
    * older ones.
    */
   release(slotSequence: number): void {

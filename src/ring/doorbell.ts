@@ -3,8 +3,8 @@
  * counter `BELL`, which only means "look for work again", and `SLEEPING`, which counts the workers that sleep.
  *
  * A worker reads `BELL`, looks for work, increments `SLEEPING`, and waits only if `BELL` is unchanged. A producer
- * publishes its block, increments `BELL`, and makes a system call only if `SLEEPING` is not zero. One of the two always
- * sees the other's write, so no wake-up is lost.
+ * publishes its block, increments `BELL`, and makes a system call only if `SLEEPING` is not zero. So the worker sees
+ * the new `BELL` or the producer sees the new `SLEEPING`, and no wake-up is lost.
  */
 import type { Clock } from '../base/clock.ts';
 
@@ -49,8 +49,8 @@ export class Doorbell {
 
   /**
    * Blocks until the bell's count differs from `seen`, for at most `timeout` milliseconds. Waking a sleeping thread
-   * costs a quarter of a small commit. So the worker spins first if its last wait was short, as when a caller awaits
-   * each append.
+   * takes a quarter as long as a small WAL write with its sync. So the worker spins first if its last wait was short,
+   * as when a caller awaits each append.
    */
   sleep(seen: number, timeout: number): void {
     const begun = this.#clock?.monotonic() ?? 0;

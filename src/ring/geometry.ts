@@ -14,7 +14,10 @@ export interface RingGeometry {
   readonly slotBytes: number;
 }
 
-/** The shared words take the first WebAssembly page of 64 KiB, so that the slots after them stay aligned. */
+/**
+ * A ring is allocated as WebAssembly memory, whose pages have 64 KiB. The shared words take the whole first page, so
+ * that the slots after them stay aligned.
+ */
 export const CONTROL_BYTES: number = MEMORY_PAGE_BYTES;
 
 /** The position of a slot's first block, which follows the page for the WAL file's header. */

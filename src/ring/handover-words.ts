@@ -1,8 +1,8 @@
 /**
  * The words through which the WAL worker hands a lane to the compressor and takes it back. While the compressor has the
  * lane, it *passes on* each closed block after compressing or skipping it, and the WAL worker writes only such blocks.
- * So a block cannot be flushed and overwritten while the compressor reads it. The lane also returns to the WAL worker
- * if the compressor exits or dies.
+ * A slot is reused only after all of its blocks are written, so the producer cannot overwrite a block while the
+ * compressor reads it. The lane also returns to the WAL worker if the compressor exits or dies.
  */
 import { assert } from '../base/assert.ts';
 import { CONTROL_BYTES } from './geometry.ts';
@@ -53,9 +53,9 @@ export class HandoverWords {
   }
 
   /**
-   * The WAL worker calls this to ask for a compressor. Returns whether it is the first request since the last
-   * compressor left. The flag is in shared memory because a compressor may start and exit between two WAL writes,
-   * unseen by the WAL worker.
+   * The WAL worker calls this when it wants a compressor to be started. Returns whether it is the first request since
+   * the last compressor exited. The flag is shared, and cleared with `served`, because a compressor may start and exit
+   * between two WAL writes, and the WAL worker would not notice that it must ask again.
    */
   ask(): boolean {
     return Atomics.exchange(this.#words, ASKED, 1n) === 0n;

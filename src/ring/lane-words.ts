@@ -3,8 +3,8 @@
  * one writer, except that the WAL worker may close a parked block. Words that change often have cache lines of their
  * own. Accesses use `Atomics`, and so are sequentially consistent, unless a method says otherwise.
  *
- * Appends need no messages. The WAL worker's messages only add lanes, erase slots, stop it and report its status, and
- * their order relative to these words never matters.
+ * Appends need no messages. Messages to and from the WAL worker only add lanes, erase old records from WAL files, stop
+ * it and report its status, and their order relative to these words never matters.
  *
  * A counter holds only the low bits of a sequence that never decreases, and `widen` restores the rest.
  */
@@ -33,7 +33,10 @@ const TOUCHED = SLOT_LIMITS + WORD_STRIDE * SLOTS_MAX;
 /** These words have a bit for each stream id, modulo 32,768, which `markBacklog` sets. */
 const BACKLOG_STREAMS = TOUCHED + SLOTS_MAX;
 const BACKLOG_WORDS = 1_024;
-/** Add new words at the end, because a producer thread may run another version of millrace with this layout. */
+/**
+ * Add new words at the end, because a worker thread that appends may have loaded another version of millrace, which
+ * expects the existing words where they are.
+ */
 const REASONS = BACKLOG_STREAMS + BACKLOG_WORDS;
 const WORDS = REASONS + SLOTS_MAX;
 export const LANE_WORDS_BYTES: number = WORDS * Int32Array.BYTES_PER_ELEMENT;
@@ -111,8 +114,8 @@ export class LaneWords {
   }
 
   /**
-   * The same thread calls this before an append, to mark the stream as part of the backlog. Only a trim of a marked
-   * stream has to ask that thread for its pending appends.
+   * The lane's thread calls this before an append, to mark the stream as part of the backlog. A trim must wait for its
+   * stream's earlier appends, and has to ask the lane's thread for them only if the stream is marked.
    */
   markBacklog(streamId: number): void {
     const at = backlogWordOf(streamId);
@@ -281,7 +284,7 @@ export class LaneWords {
 
   /**
    * The producer reports the position at which a slot generation ended, after its last block has closed. The WAL worker
-   * loads this word after `closedBlocks`, to decide when to switch files.
+   * loads this word after `closedBlocks`, to decide when to go on to the next slot's WAL file.
    */
   publishSlotEnd(slotIndex: number, slotSequence: number, position: number): void {
     const pages = position / PAGE_BYTES;
@@ -324,8 +327,8 @@ export class LaneWords {
   }
 
   /**
-   * The store's thread sets the size at which the slot is sealed and its WAL file should stop growing, as on a small
-   * disk. It is rounded down to pages.
+   * The store's thread sets a size up to `slotBytes` at which the slot is sealed and its WAL file should stop growing,
+   * for example because the disk is small. It is rounded down to pages.
    */
   publishSlotLimit(slotIndex: number, bytes: number): void {
     Atomics.store(this.#words, SLOT_LIMITS + slotIndex * WORD_STRIDE, Math.floor(bytes / PAGE_BYTES));
@@ -336,7 +339,10 @@ export class LaneWords {
     return this.#limit(SLOT_LIMITS + slotIndex * WORD_STRIDE, slotBytes);
   }
 
-  /** The store's thread sets each slot's share of the memory budget, or 0 for no limit. It is rounded down to pages. */
+  /**
+   * The *memory budget* is an optional total for millrace's buffers. The store's thread sets each slot's share of it
+   * here, or 0 for no limit. The share is rounded down to pages.
+   */
   publishBudgetLimit(bytes: number): void {
     Atomics.store(this.#words, BUDGET_LIMIT, Math.floor(bytes / PAGE_BYTES));
   }

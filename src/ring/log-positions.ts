@@ -16,8 +16,9 @@ export class LogPositions {
   #oldest: number;
 
   /**
-   * Log position 0 is the start of the slot generation `slotSequence`. Recovered slot generations have negative log
-   * positions, and each counts as a whole slot.
+   * Log position 0 is the start of the slot generation `slotSequence`. Older slot generations, which were loaded from
+   * the WAL at opening, have negative log positions. Each of them takes a full slot's worth of positions, however much
+   * it holds.
    */
   constructor(geometry: RingGeometry, slotSequence: number) {
     this.#geometry = geometry;

@@ -14,8 +14,8 @@
  *
  * Every byte has one writer at a time, and no thread sees a partial write, because a block passes through four states:
  * 1. **Open.** The producer writes frames and the header.
- * 2. **Closed.** The producer has *published* the block by storing a word. The WAL worker fills in the checksum, the
- *    write start and the padding, and writes the block. One write with its sync is a *commit*.
+ * 2. **Closed.** The producer has *published* the block by storing a word. The WAL worker completes the header with the
+ *    checksum, pads the block and writes it. One WAL write with its sync is a *commit*.
  * 3. **Durable.** The block is read-only, and readers may use it. A flush waits until the whole slot is sealed and
  *    durable.
  * 4. **Released.** The slot's segment is stored and readers no longer use the slot, so the producer may overwrite it.
@@ -78,7 +78,7 @@ export interface SealedSlot {
 const NO_BLOCK = -1;
 /**
  * If a tick makes more calls than this, its block is closed instead of parked. That many appends are worth a block of
- * their own, and parking after each would cost more.
+ * their own, and parking the block after each call would cost more than sharing it saves.
  */
 const SHARING_CALLS_MAX = 32;
 
@@ -130,7 +130,8 @@ export class RingProducer {
   /** The number of appending calls in this tick. */
   #calls = 0;
   /**
-   * While this gate is shut, closed blocks are not published. A store with a replica keeps it shut until it may write.
+   * While this gate is shut, closed blocks are not published. For example, a store with a replica keeps it shut until
+   * it has made sure that no other store writes to that replica.
    */
   #gate: ChangeGate | undefined;
   /** The log position from which no block is opened. See `within`. */
@@ -216,8 +217,8 @@ export class RingProducer {
     assert(FIRST_BLOCK_POSITION + needed <= this.geometry.slotBytes, 'no block of the ring is that large');
     if (this.#slotOpen && this.#position + needed > this.#slotLimit) this.sealSlot();
     if (!this.#slotOpen && !this.#openSlot()) return -1;
-    // The first block of a slot generation may exceed the slot's size limit, so that a large record or batch always
-    // fits.
+    // The store may limit a slot to less than its full size (`LaneWords.slotLimit`). The first block of a slot
+    // generation may exceed that limit, so that a large record or atomic append always fits.
     this.#slotLimit = Math.max(this.#slotLimit, alignUp(this.#position + needed, PAGE_BYTES));
     this.#blockStart = this.#position;
     this.#position += BLOCK_HEADER_BYTES;
@@ -250,7 +251,10 @@ export class RingProducer {
     this.#withheld += bytes;
   }
 
-  /** Notes that the open block holds a record with headers, so that the block gets the format version for those. */
+  /**
+   * Notes that a record in the open block has headers (pairs of name and value). Such a block gets a newer format
+   * version.
+   */
   markHeaders(): void {
     this.#hasHeaders = true;
   }
@@ -271,7 +275,8 @@ export class RingProducer {
    * block for this reason.
    *
    * `elapsed` returns the milliseconds since the tick began. The block stays open until the tick has lasted as long as
-   * a commit takes. A shorter tick is likely to end soon, and its remaining appends would wait for two commits.
+   * a commit takes. A shorter tick is likely to end soon, and its remaining appends would then wait for this block's
+   * commit as well as their own.
    */
   offer(elapsed: () => number): void {
     this.repark();
@@ -299,8 +304,9 @@ export class RingProducer {
    */
   reopen(end: number): boolean {
     if (this.#parkedLimit === 0 || !this.#resume()) return false;
-    // If the thread is terminated now, the block is written as its header describes it. So the header is shrunk to the
-    // frames of earlier ticks, lest it cover a part of an append that must be atomic.
+    // If this thread is terminated now, the WAL gets the block as its header describes it, while the frames of this
+    // tick may be half rewritten. So the header is shrunk to the frames of earlier ticks, and cannot cover only a part
+    // of an append that must be atomic.
     assert(end > this.#blockStart + BLOCK_HEADER_BYTES + this.#settledBytes, 'what earlier ticks have written stays');
     resizeBlock(this.view, this.#blockStart, this.#settledBytes, this.#hasHeaders);
     this.#position = end;

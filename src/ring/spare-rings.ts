@@ -2,9 +2,10 @@
  * Keeps the rings of closed stores for the stores that are opened next. Shared memory is freed only after a garbage
  * collection in every thread that has seen it, and its size does not make a collection come sooner.
  *
- * A ring is zeroed before it is reused, because the padding of blocks or a salvage of a corrupt WAL could otherwise
- * carry old bytes into the next store's files. A store does not give back a ring that may still be in use: if the store
- * has failed, has unflushed records or is being backed up, or if a producer still has the lane.
+ * A ring is zeroed before it is reused, because old bytes could otherwise reach the next store's files: as the padding
+ * of blocks, or when that store rescues what it can from a corrupt WAL. A store does not give back a ring that may
+ * still be in use: if the store has failed, has unflushed records or is being backed up, or if a worker thread may
+ * still append to the ring.
  */
 import type { Sliced } from '../base/slices.ts';
 import { KIB } from '../limits/limits.ts';
@@ -51,8 +52,9 @@ export class SpareRings {
 
   /**
    * Keeps the newest spare rings from the garbage collector until the returned function is called, which must happen
-   * only once. An open store may keep pool threads alive whose garbage still refers to a ring. If this thread dropped
-   * that ring, it would be neither freed nor reusable.
+   * only once. Each writable store does this while it is open, because it keeps worker threads alive whose uncollected
+   * garbage may still refer to a spare ring. If only this thread collected that ring, its memory would be neither freed
+   * nor reusable.
    */
   hold(): () => void {
     this.#holders += 1;
