@@ -1,5 +1,5 @@
 /**
- * Reads the offsets and lags of a stream's consumers, together with the range of the stream at the same moment.
+ * Reads the offsets and lags of a stream's consumers, together with the stream's log start and end at the same moment.
  *
  * The parameter `references` is the stream's tracker. A read-only store has none, and neither has a stream that is not
  * open. Without a tracker, the offsets are read from storage.
@@ -46,8 +46,8 @@ export function markOvertaken(consumers: readonly ConsumerOffset[], firstOffset:
 export type LogRange = Pick<TrackedOffsets, 'firstOffset' | 'nextOffset'>;
 
 /**
- * The lag leaves out records below the log start, which cannot be read any more. It is clamped to 0, because a consumer
- * may store an offset before that record is durable and counts in `nextOffset`.
+ * The lag leaves out records below the log start, which cannot be read any more. It is clamped to 0, because
+ * `nextOffset` covers only durable records, and a consumer may store the offset of a record that is not durable yet.
  */
 export function lagOf(offset: number, { firstOffset, nextOffset }: LogRange): number {
   return Math.max(0, nextOffset - Math.max(offset + 1, firstOffset));
@@ -69,8 +69,8 @@ export async function trackedOffsets(
 }
 
 /**
- * Reads the offsets from the segments and, in a read-only store, from the writer's WAL. If neither has any, it asks the
- * coordinator.
+ * Reads the offsets from the segments and, in a read-only store, from the WAL of the process that writes the store. If
+ * neither has any, it asks the coordinator.
  */
 async function storedOffsets(source: Source, streamId: number, read?: EntriesReader): Promise<TrackedOffsets> {
   const { coordinator, segments, tail } = source;

@@ -1,4 +1,7 @@
-/** Writes buffered consumer offsets when the program ends by itself without `close()`. */
+/**
+ * Writes buffered consumer offsets when the program ends by itself without `close()`. In this file, a *flush* is such a
+ * write. It runs on Node's `beforeExit` event.
+ */
 import type { Timers } from '../base/timers.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { warn } from '../errors/warnings.ts';
@@ -15,8 +18,9 @@ export class ExitFlush {
   #flushes = 0;
   #cancel: (() => void) | undefined;
   /**
-   * Offsets stored since the first flush. Each flush causes another `beforeExit`, so a listener of the program that
-   * stores the same offset every time would otherwise never let it end.
+   * Each consumer's latest offset since the first flush, so that storing it again causes no new flush. Each flush leads
+   * to another `beforeExit`, so a listener that stores the same offset on every such event would otherwise cause flush
+   * after flush.
    */
   #late: Map<string, number | undefined> | undefined;
 

@@ -1,4 +1,4 @@
-/** Sets and deletes the offsets of several consumers, as the command line and HTTP do for an operator. */
+/** Sets and deletes the offsets of several consumers, as the command line and the HTTP server do for an operator. */
 import { ADVICE } from '../errors/advice.ts';
 import { termsOf } from '../errors/feed-names.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
@@ -40,8 +40,8 @@ export async function changeOffsets(source: Stream | Feed, changes: OffsetChange
     if (refusal !== undefined) throw refusal;
   }
   const { context } = stream.readParts();
-  // Look for consumers that run in other processes first, so that a refusal changes nothing. A single change needs no
-  // such check, because `storeOffset` makes the same one.
+  // `storeOffset` refuses to move a consumer of `millrace/consume` that another process is running. With several
+  // changes, check that for all of them first, so that a refusal leaves none of them applied.
   for (const [reference, offset] of context.shared && set.size + deleted.size > 1 ? set : []) {
     if (await context.consumers.runsElsewhere(context, stream.streamId, reference))
       throw runningConsumer(stream.name, reference, offset);
@@ -69,7 +69,10 @@ export async function checkRewind(source: Stream | Feed, reference: string, offs
   await checkStart(source, offset);
 }
 
-/** The error with which `storeOffset` would refuse to move a consumer that runs in this store. */
+/**
+ * The error with which `storeOffset` would refuse to move a consumer of `millrace/consume` that is running in this
+ * store, or `undefined` if it would not refuse.
+ */
 export function ownedOffset(source: Stream | Feed, reference: string, offset: number): MillraceError | undefined {
   const stream = trackingStreamOf(source);
   return stream.readParts().context.consumers.guards.refusal(stream.streamId, reference, offset);

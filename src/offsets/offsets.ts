@@ -1,21 +1,27 @@
 /**
  * Consumer offsets. A consumer stores the offset of the last record that it has finished, perhaps after every record.
  * Writing each call would crowd out the records, so offsets are buffered and only each consumer's latest one is
- * written.
+ * written. A *step back* stores a lower offset than the consumer has. A consumer's *lag* is how much of the stream lies
+ * after its offset.
  *
  * Every call of a `Stream` on its offsets begins here. A feed keeps its consumers in its *index*, a hidden stream. Each
- * open stream has a *tracker*, which buffers its offsets and also knows its publishers' last ids. The parts are:
+ * *open* stream, one whose state is in memory, has a *tracker*, which buffers its offsets and also knows its
+ * publishers' last ids. The parts are:
  *
- * - `wal`: the tracker of a store with a WAL. It writes tracking into the stream's own log, as *deltas* (the changes)
- *   and *snapshots* (the whole state). A delta is made of *frames*, the unit in which anything enters the ring. A
- *   snapshot is taken when a *slot generation*, one use of a slot from its first frame to its sealing, ends.
+ * - `wal`: the tracker of a store with a WAL. It writes tracking into the stream's *log*, that is, along with its
+ *   records through the ring and the WAL into segments, as *deltas* (the changes) and *snapshots* (the whole state). A
+ *   delta is made of *frames*, the unit in which anything enters the ring. A snapshot is taken when a *slot
+ *   generation*, one use of a slot from its first frame to its sealing, ends.
  * - `diskless`: the tracker of a store without a WAL. It writes offsets to the coordinator. In both folders, a *batch*
- *   is an atomic `store.batch()`, and its *judge* decides whether its conditions hold.
+ *   is a `store.batch()`: appends and offsets that its method `commit` stores atomically. Its *judge* decides whether
+ *   its conditions hold, such as that a stream ends at an expected offset. A flush *commits* by registering its segment
+ *   with the coordinator, which without a WAL also applies the segment's batches and last ids.
  * - `lag`: counts how far consumers are behind, for lists and metrics.
- * - `consume`: looks after the two hidden streams of each consumer of `millrace/consume`, which retries failed records.
- *   Its *state* stream ends with a *summary* of its progress. Its *copies* stream holds copies of its *waiting*
- *   records, which lie at or below its offset but are not finished. Its *source* is the stream or feed that it reads. A
- *   *move* is an offset that somebody else stores under its name. A *dead letter* is a record that it gave up on.
+ * - `consume`: looks after the two hidden streams of each consumer of `millrace/consume`, which passes records to the
+ *   user's *handler* function and retries those that fail. The consumer's *state* stream ends with a *summary* of its
+ *   progress. Its *copies* stream holds copies of its *waiting* records, which lie at or below its offset but are not
+ *   finished. Its *source* is the stream or feed that it reads. A *move* is an offset that somebody else stores under
+ *   its name. A *dead letter* is a record that it gave up on.
  *
  * Storing an offset takes these steps:
  *
@@ -23,7 +29,8 @@
  * 2. The offset is checked against the stream's end, and refused if it would move a running consumer of
  *    `millrace/consume`.
  * 3. The tracker buffers the offset, and the call resolves.
- * 4. The tracker writes its buffer within `tracking.maxInterval`, or sooner on a flush, at close or at exit.
+ * 4. The tracker writes its buffer within the option `tracking.maxInterval` (5 s by default), or sooner on
+ *    `store.flush()`, at close or at exit.
  *
  * These invariants hold:
  *
@@ -31,7 +38,8 @@
  * - A crash may lose a step forward, which only repeats records. A step back or a deletion is durable before its call
  *   resolves, and so is any offset stored with `durable`.
  * - No stored offset lies beyond the stream's last record, so a truncation lowers offsets.
- * - A trim keeps the offsets of overtaken consumers. They are only evicted when the stream has too many consumers.
+ * - A trim keeps the offsets of overtaken consumers. These offsets are *evicted*, or deleted, only when the stream has
+ *   too many consumers.
  */
 import type { TrackedOffsets } from '../coordinator/coordinator.ts';
 import { forgetStart, unlessCoded } from '../coordinator/expiry-markers.ts';
@@ -123,8 +131,8 @@ async function storeOffset(
   };
   const admit = (): Promise<void> | undefined => {
     context.offsetStored(streamId, reference, offset);
-    // `close()` waits for everything that blocks in `order`. Blocking a dummy stream makes it wait until the move is
-    // recorded, without delaying any other call.
+    // `order.block` makes later calls on a stream wait until the function that it returns is called, and `close()`
+    // waits for that too. So blocking the dummy stream `{}` delays only `close()`, until the move is recorded.
     return consumers.moves.note(streamId, reference)?.finally(order.block({}));
   };
   await changeOffset(context, stream, reference, offset, () => {
@@ -149,7 +157,7 @@ async function storeOffset(
 /**
  * In a diskless store, checks whether storing this offset would move a consumer of `millrace/consume`. Rejects if
  * another process is running that consumer. Resolves with `'durable'` if the consumer exists but is not running:
- * another process may start it at any time, so the offset must not stay in this process's buffer.
+ * another process may start it at any time and must then see the offset, so the offset has to be written at once.
  */
 export function judgeMove(
   context: StreamContext,

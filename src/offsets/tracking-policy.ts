@@ -1,5 +1,5 @@
 /**
- * Decides when a tracker writes its buffered offsets. The code is pure.
+ * Decides when a tracker writes its buffered offsets. It does no I/O, and callers pass in the time.
  *
  * Tracking may take only a small share of a stream's recent bytes, the *budget*. While tracking exceeds the budget, the
  * tracker waits longer, so that each delta replaces more calls. This keeps consumers that store offsets often from
@@ -7,9 +7,12 @@
  */
 
 export interface TrackingSettings {
-  /** Largest share of tracking in user bytes. Default 0.05. */
+  /** The most bytes of tracking to write for each byte of records. Default 0.05. */
   readonly budget: number;
-  /** Milliseconds that a stored offset waits at most: the window that a crash may lose. Default 5,000. */
+  /**
+   * Milliseconds that a stored offset stays buffered at most. A crash may lose the offsets stored within that time.
+   * Default 5,000.
+   */
   readonly maxInterval: number;
 }
 
@@ -40,7 +43,7 @@ export class RecentBytes {
     this.#tracking += bytes;
   }
 
-  /** Whether `bytes` more of tracking stay within `budget` of the user bytes. */
+  /** Whether `bytes` more of tracking stay within `budget` times the recent bytes of records. */
   allows(now: number, bytes: number, budget: number): boolean {
     this.#fade(now);
     return this.#tracking + bytes <= budget * this.#user;

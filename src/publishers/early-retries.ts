@@ -1,14 +1,17 @@
 /**
  * Holds a publisher's retries that arrive before the retry of a lower id, and resumes them in the order of their ids.
- * If they were refused again instead, a sender that backs off for each record separately would store only about one
- * record in each round of retries.
+ * If they were refused again instead, a sender that backs off for each record separately, and so retries in random
+ * order, would get only about one record stored each time that it has resent them all.
  */
 import { systemTimers, type Timers } from '../base/timers.ts';
 import { MIB } from '../limits/limits.ts';
 import { partitionPoint } from './refused-ids.ts';
 
 const BYTES_MAX: number = 64 * MIB;
-/** Milliseconds between checks for a closed store or the end of the retry window. */
+/**
+ * Milliseconds between checks whether a retry can stop waiting although no lower id has arrived: the store may have
+ * closed, or the sender's time to resend that id may have run out.
+ */
 const POLL_INTERVAL = 100;
 /** After this many checks in which no retry arrives or resumes, the waiting retries are *overdue*, and are refused. */
 const POLLS_MAX = 60;
@@ -55,8 +58,8 @@ export class EarlyRetries {
     this.#isResuming = true;
     const isOverdue = this.#polls >= POLLS_MAX;
     if (isOverdue) {
-      // The waiting calls may use up all of the sender's concurrency, so that it cannot send the missing id. Only half
-      // as many may wait from now on.
+      // The waiting calls may use up all of the sender's concurrency, so that it cannot resend the lower id that they
+      // wait for. For the next `LIMIT_DURATION`, only half as many may wait.
       this.#limit = this.#retries.length >>> 1;
       this.#timers.after(LIMIT_DURATION, () => (this.#limit = Infinity));
     }

@@ -8,8 +8,9 @@ import type { IdRange, PublisherReferences } from '../tracking/stream-references
 
 export class HeldPublishers implements PublisherReferences {
   /**
-   * The ranges of ids that each publisher has skipped here. The store's thread gets them with the stream, because it
-   * may have refused some of these ids, whose retries must not pass for duplicates.
+   * The ranges of ids that each publisher has skipped here. They are sent to the store's thread when this thread gives
+   * the stream back. The store's thread may have refused some of these ids meanwhile, as it could not append, and their
+   * retries must not pass for duplicates.
    */
   readonly gaps: Map<string, IdRange[]> = new Map();
   readonly #ask: (reference: string) => Promise<LastPublished | undefined>;

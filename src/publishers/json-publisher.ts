@@ -26,7 +26,10 @@ export class JsonPublisher<T> {
     this.#publisher = publisher;
   }
 
-  /** As `Publisher.append`. With a key, `null` and `TOMBSTONE` write a tombstone. */
+  /**
+   * Appends `value` as JSON unless its id is a duplicate, like `Publisher.append`. If `options` has a key, the values
+   * `null` and `TOMBSTONE` write a tombstone.
+   */
   async append(publishingId: number, value: T, options?: RecordOptions): Promise<Published> {
     checkPublishingId(publishingId);
     let text: string | null;
@@ -40,17 +43,17 @@ export class JsonPublisher<T> {
     return this.#publisher.append(publishingId, text, options);
   }
 
-  /** As `Publisher.appendMany`, for JSON values and tombstones. */
+  /** Appends many JSON values or tombstones, with one answer for each, like `Publisher.appendMany`. */
   appendMany(records: RecordList<JsonPublishedInput<T>>): Promise<Published[]> {
     return this.#publisher.appendEach(records, jsonInput, undefined, arguments[1]);
   }
 
-  /** As `Publisher.lastPublishingId`. */
+  /** The highest id published so far, or `undefined`. See `Publisher.lastPublishingId`. */
   lastPublishingId(options?: LastIdOptions): Promise<number | undefined> {
     return this.#publisher.lastPublishingId(options);
   }
 
-  /** As `Publisher.skipRefused`. */
+  /** Gives up the records refused so far, so that higher ids are accepted at once. See `Publisher.skipRefused`. */
   skipRefused(): void {
     refuseOptions('skipRefused', arguments[0]);
     this.#publisher.skipRefused();

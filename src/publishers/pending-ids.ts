@@ -33,14 +33,18 @@ export function offsetIfLast(
   return Number.isNaN(lastPublished.offset) ? undefined : lastPublished.offset;
 }
 
-/** The pending ids of consecutive single appends that share one acknowledgement, and so succeed or fail together. */
+/**
+ * The pending ids of consecutive single appends that become durable in the same write, and so succeed or fail together.
+ * The lane reports their outcome through one `SharedAck`.
+ */
 class SharedPendingId implements PendingId, AckWatcher {
   publishingId: number;
   readonly serial: number;
   isDurable: boolean = false;
   /**
-   * Resolves with what to add to the lane's offsets to get the stored ones. Only this promise of the `SharedAck` is
-   * kept, because the whole object would keep other streams from being garbage collected.
+   * Resolves with what to add to a record's *lane offset*, the stream's next offset at the time of its call, to get the
+   * offset at which it was stored. Only this promise of the `SharedAck` is kept, because the whole object also refers
+   * to appends to other streams, and would keep those streams from being garbage collected.
    */
   readonly shift: Promise<number>;
   readonly #firstOffset: number;
@@ -96,7 +100,10 @@ export class PendingIds implements Publishing, PublisherTag {
   readonly reference: Uint8Array;
   publishingId: number = 0;
   sharesFrame: boolean = false;
-  /** Set when an append has failed while later ones are still in flight. New calls wait for their outcome. */
+  /**
+   * Set when an append has failed while later ones are still in flight. New calls wait for the outcome of those later
+   * appends, which decides the last id.
+   */
   isInDoubt: boolean = false;
   /** The lane's error, if it failed with records in flight. The last id known here may then not be stored. */
   failure: MillraceError | undefined;
@@ -109,7 +116,7 @@ export class PendingIds implements Publishing, PublisherTag {
   #references: PublisherReferences | undefined;
   #lane: Lane | undefined;
   #latest: PendingId | undefined;
-  /** The latest pending id, while more records may join it. */
+  /** The same object as `#latest`, as long as further single appends may be added to it. */
   #open: SharedPendingId | undefined;
   #serial: number = 0;
   /** Pending ids up to this serial were appended before a truncation, and no longer count as the last id. */
@@ -134,7 +141,10 @@ export class PendingIds implements Publishing, PublisherTag {
     this.#references?.published(this.#publisher.reference, publishingId, offset, records);
   }
 
-  /** Returns the highest pending id. Later appends no longer join it, so it does not change under the caller. */
+  /**
+   * Returns the highest pending id. Later appends get a new object instead of being added to this one, so the result
+   * does not change afterwards.
+   */
   latest(): PendingId | undefined {
     this.#close();
     return this.#latest;
@@ -297,8 +307,8 @@ export class PendingIds implements Publishing, PublisherTag {
   }
 
   /**
-   * Withdraws the calls whose callers have given up, from the newest back to the first that must stay. In any other
-   * order, a higher id could be stored while a lower one is withdrawn.
+   * Withdraws the calls whose callers have given up, newest first, and stops at the first call that is still wanted or
+   * cannot be withdrawn. In any other order, a higher id could be stored while a lower one is withdrawn.
    */
   #withdrawAbandoned(): void {
     let goesOn = true;

@@ -24,8 +24,9 @@ export interface PublishedRange {
 }
 
 /**
- * Resolves as `appended` does, unless `confirmed` rejects. If it rejects because a supposed duplicate is not stored,
- * the error also tells the sender that the call's fresh records are stored.
+ * `appended` resolves with the offset of a call's first fresh record, and `confirmed` is a shared store's check that
+ * the originals of its duplicates are stored. Resolves as `appended` does, unless `confirmed` rejects. If an original
+ * is missing, the error also tells the sender that the call's fresh records are stored.
  */
 export async function onceConfirmed(
   confirmed: Promise<void>,

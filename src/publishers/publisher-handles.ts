@@ -6,8 +6,8 @@
 import { Publisher, type PublisherHost } from './publisher.ts';
 
 /**
- * This many of the newest publishers are kept even if the application has dropped them. So a stream with fewer
- * publishers never depends on the garbage collector.
+ * This many of the newest publishers are kept even if the application has dropped them. So in a stream with no more
+ * publishers than this, none is ever collected, and behaviour does not depend on when the garbage collector runs.
  */
 export const RECENT_PUBLISHERS = 1_024;
 

@@ -26,7 +26,12 @@
  * - A thread has one `Publisher` for each stream handle and reference (`PublisherHandles`), and its records reach the
  *   lane in the order of their ids.
  * - A duplicate is answered only once its original is durable.
- * - Every refusal is noted before the next call is judged, so that a refused id does not pass for a duplicate.
+ * - Every refusal is noted in `RefusedIds` before the next call's ids are looked at, so that a refused id does not pass
+ *   for a duplicate.
+ *
+ * A *stream handle* is a `Stream` object. Only one thread at a time appends to a stream, and is said to *hold* it: a
+ * producer, or the *store's thread*, which opened the store. A flush *commits* by registering its segment with the
+ * coordinator. In a shared store, the commit also checks and advances the last ids.
  *
  * *Staged* records are records whose bytes were gathered in one buffer (`StagedRecords`). A *frame* holds consecutive
  * records of one stream, and its *tag* names their publisher and the id of the last record. Without a WAL, the records
@@ -96,13 +101,11 @@ export interface PublishedInput extends NewRecord<ValueInput> {
 export interface PublishedLines {
   /** The number of records that were appended now. */
   readonly records: number;
-  /**
-   * The number of records at the start of the chunk that were not appended, because their ids were published before.
-   */
+  /** The number of records at the start of `chunk` that were not appended, because their ids were published before. */
   readonly duplicates: number;
   /** Offset of the first record that was appended now; `undefined` without one. */
   readonly firstOffset: number | undefined;
-  /** The `firstId` of the next chunk. */
+  /** The `firstId` to pass to the next call. */
   readonly nextPublishingId: number;
 }
 
@@ -163,9 +166,10 @@ export class Publisher {
   }
 
   /**
-   * @internal As `append`. When the signal fires, a record that still waits for room in the ring is withdrawn, as soon
-   * as no later call of the publisher depends on it. Its id then counts as refused, and the call rejects with
-   * `ERR_MILLRACE_ABORTED`.
+   * @internal As `append`. When the signal fires, a record that still waits for room in the ring is withdrawn: its id
+   * counts as refused, and the call rejects with `ERR_MILLRACE_ABORTED`. That happens only once the publisher's later
+   * records are all withdrawn too, because their higher ids would pass this one. It never happens if a later call has
+   * sent duplicates, whose answers may depend on this record.
    */
   appendUntil(
     signal: AbortSignal | undefined,
@@ -250,9 +254,9 @@ export class Publisher {
   }
 
   /**
-   * As `Stream.appendLines`, with ids that count up from `firstId`, one for each record. Records whose ids are at or
-   * below the last one are duplicates, so a retry may overlap what was stored. If a line is refused, nothing of the
-   * chunk is stored.
+   * Appends each line of `chunk` as a record, like `Stream.appendLines`, with ids that count up from `firstId`, one for
+   * each record. Records whose ids are at or below the last one are duplicates, so a retry may overlap what was stored.
+   * If a line is refused, no line of `chunk` is stored.
    */
   async appendLines(
     firstId: number,
@@ -309,8 +313,9 @@ export class Publisher {
   }
 
   /**
-   * @internal Calls `work` with the last id, at a moment when appends need not wait. So no failure or truncation can
-   * change the last id before the records that `work` appends synchronously.
+   * @internal Calls `work` with the last id, at a moment when the stream is not blocked and that id is loaded. Records
+   * that `work` appends synchronously thus go straight to the lane, before a failure or a truncation can change the
+   * last id.
    */
   withLastId<T>(work: (last: number | undefined) => T): Promise<T> {
     return this.#inTurn<T>(() => {
@@ -320,7 +325,10 @@ export class Publisher {
     });
   }
 
-  /** @internal Waits for the appends in flight. The next call then asks the coordinator for the last id. */
+  /**
+   * @internal Waits for the appends in flight. Unless more calls have arrived meanwhile, the next call of a diskless
+   * store then asks the coordinator for the last id.
+   */
   async reload(): Promise<void> {
     await this.#pendingId?.offset.catch(() => undefined);
     if (this.#isIdle) this.#host.references().forget(this.reference);
@@ -349,7 +357,8 @@ export class Publisher {
   skipRefused(): void {
     refuseOptions('skipRefused', arguments[0]);
     this.#refusals?.dropAll();
-    // Drop them again once the last id is loaded, because loading may bring refused ids from another thread.
+    // Give up the refused ids again once the last id is loaded, because a producer receives those of the store's thread
+    // along with the last id.
     this.#inTurn(() => this.#refusals?.dropAll()).catch(() => undefined);
   }
 
@@ -365,7 +374,11 @@ export class Publisher {
     this.#host.lane().countDuplicates(records);
   }
 
-  /** @internal Notes that some ids in the range were not appended, when the caller does not know which. */
+  /**
+   * @internal Notes that any id in the range may not have been appended, as after an HTTP request that broke off.
+   * Higher ids are not held back. But if they skip an id of the range, resending that id gets an error instead of
+   * passing for a duplicate.
+   */
   dropped(range: IdRange): void {
     refusalsOf(this.#host.stream, this.reference).drop(range);
   }
@@ -394,7 +407,9 @@ export class Publisher {
 
   /** @internal Whether the publisher has got as far as the id, here or through another process. */
   async hasReached(publishingId: number): Promise<boolean> {
-    // If the coordinator is unreachable, the last id known here is used. At worst the caller then waits longer.
+    // If the coordinator is unreachable, the last id known here is used, so the answer may wrongly be false. That is
+    // safe: the HTTP server, which asks, then waits for the publisher's earlier request to end before it starts the
+    // next.
     if (this.#mayBeBehind && (this.#lastId() ?? -1) < publishingId) await this.#catchUp().catch(unlessRetryable);
     return ((await this.lastPublishingId()) ?? -1) >= publishingId;
   }
@@ -441,7 +456,10 @@ export class Publisher {
     return call;
   }
 
-  /** Queues a call on a blocked stream, without judging its ids: a truncation ahead of it may lower the last id. */
+  /**
+   * Queues a call on a blocked stream, without deciding which ids are fresh: a truncation ahead of it may lower the
+   * last id.
+   */
   #postpone<T>(order: StreamOrder, call: Call<T>): Promise<T> {
     const lane = this.#host.lane();
     if (call.bounded) lane.checkBacklog(this.#host.stream, order.bytes);

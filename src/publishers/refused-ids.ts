@@ -21,7 +21,10 @@ import type { IdRange } from '../tracking/stream-references.ts';
 
 /** The retry window: milliseconds that a sender has to resend a refused id, before the awaited ids are dropped. */
 const RETRY_WINDOW = 5_000;
-/** The retry window of a sender that has begun to resend ids. Its backoff for the missing id may be long. */
+/**
+ * The retry window of a sender that has begun to resend ids. Such a sender does retry, but may back off for a long time
+ * before it resends the lowest one.
+ */
 const BACKOFF_WINDOW = 120_000;
 /** At most this many ids are awaited. Beyond that, the highest are dropped. */
 const AWAITED_MAX: number = 2 ** 20;
@@ -75,13 +78,13 @@ export class RefusedIds {
   #isShedding = false;
   /**
    * Set once the sender resends an awaited id, which earns it the longer retry window. Resending the highest awaited id
-   * does not count, because that sender may care only about its newest record.
+   * does not count, because such a sender may retry only its newest record and never the lower ids.
    */
   #isRetrying = false;
   /**
    * The ids that were refused since a retry last failed, that is, in the sender's current round of retries. Only their
-   * retries may wait in `EarlyRetries`. A retry from an earlier round is refused at once, because the sender may be
-   * waiting for its answer before it starts the next round, which would resend the missing id.
+   * retries may wait in `EarlyRetries` for a lower id. A retry from an earlier round is refused at once, because the
+   * sender may be waiting for its answer before it starts the next round, which would resend the lower id.
    */
   readonly #latestRound = new Set<number>();
   /** Covers the unjudged ids: a conflict refused them while they were still above the committed last id. */
@@ -139,7 +142,8 @@ export class RefusedIds {
   /**
    * Returns the id up to which `ids` may be answered as duplicates from the last id alone. That is `last`, or less if
    * `ids` include an unjudged id: another process may have passed that id without storing its record, so the record
-   * must go to a commit, which judges it. `pending` is the last id that this process has appended.
+   * must be appended as if it were fresh, and its commit compares it with the stream. `pending` is the last id that
+   * this process has appended: ids up to it need not be appended again.
    */
   trusted(last: number, pending: number, ids: readonly number[]): number {
     const [from, to] = this.#unjudged;
@@ -272,7 +276,8 @@ export class RefusedIds {
   }
 
   /**
-   * The ids above `last` were truncated or not committed. Gaps above it turn back into dropped ids, which may be sent.
+   * Called when the last id has fallen back to `last`, as after a truncation or a failed append. No stored id passes
+   * the gaps above it any more, so they turn back into dropped ids, which the sender may resend.
    */
   rewind(last: number): void {
     const { gaps } = this.state;

@@ -1,6 +1,7 @@
 /**
  * Erases the copies that `millrace/consume` made of waiting records. A stream's `deletionDeadline` promises that
- * removed records leave the disk within that time, so its records must have no copies in another stream.
+ * removed records leave the disk within that time, so its records must have no copies in another stream, which would
+ * outlive their removal.
  */
 import type { StreamCoordinator } from '../../coordinator/coordinator.ts';
 import { pagesOfStreams } from '../../coordinator/select-streams.ts';
@@ -35,7 +36,7 @@ export async function findErasure(
   const origins = isIndexName(source.name) ? await originsOf(copies, nextOffset) : [source.streamId];
   let deadline = Infinity;
   // The deadlines are read after the range of the copies. In the other order, somebody could clear the deadline in
-  // between, and the erasure would remove newer copies that are allowed and needed.
+  // between, and the range would include copies that a consumer has rightly made since and still needs.
   for await (const page of pagesOfStreams(coordinator, origins))
     for (const { config } of page) deadline = Math.min(deadline, config.deletionDeadline ?? Infinity);
   if (deadline === Infinity) return undefined;

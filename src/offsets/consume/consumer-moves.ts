@@ -1,7 +1,8 @@
 /**
  * Records that somebody else has stored an offset under the name of a consumer of `millrace/consume`, by setting the
  * flag `moved` in the metadata of the consumer's copies stream. The consumer looks at the flag when it next starts. The
- * offset alone cannot reveal a move, because it may equal the one that the consumer stored itself
+ * offset alone cannot reveal a move, because it may equal the one that the consumer stored itself. Such a move still
+ * matters: the consumer finishes records out of order, and must now repeat those beyond its offset
  * (docs/internals/decisions/consume.md).
  *
  * Flags are written in *rounds*, one round at a time. Each round covers all moves that were noted before it began.
@@ -23,8 +24,8 @@ export class ConsumerMoves {
   /** By source, the references whose offsets were stored since the last round began. */
   #noted = new Map<number, Set<string>>();
   /**
-   * Caches the last name that `#copiesOf` built. A read loop stores offsets under one reference again and again, and
-   * hashing the reference for the name would take most of each call's time.
+   * Caches the last name that `#copiesOf` built. An application that reads in a loop stores offsets under one reference
+   * again and again, and hashing the reference for the name would take most of each call's time.
    */
   #lastCopies = { sourceId: -1, reference: '', name: '' };
   readonly #turns = new Turns();
@@ -52,7 +53,8 @@ export class ConsumerMoves {
 
   /**
    * Called for each stored offset. A store that is not shared starts to set the flag at once, if one is needed, and
-   * returns the promise of that. A shared store only notes the reference, and calls `flag` before it writes offsets.
+   * returns the promise of that. In a shared store this only notes the reference, and the tracker has `flag` called
+   * before it writes offsets.
    */
   note(sourceId: number, reference: string): Promise<void> | undefined {
     const { shared } = this.#parts;
@@ -93,7 +95,10 @@ export class ConsumerMoves {
     for (const name of names) this.unwatch(name);
   }
 
-  /** Calls the coordinator directly, which still works while the store is closing and writes its last offsets. */
+  /**
+   * Calls the coordinator instead of `Stream.configure`, because flags must still be set while a closing store writes
+   * its last offsets.
+   */
   async #setFlag({ streamId }: StreamDescription): Promise<void> {
     await this.#parts.coordinator.configureStream(streamId, ({ metadata, ...settings }) =>
       configOf({ metadata: { ...metadata, [MOVED_KEY]: true } }, settings),

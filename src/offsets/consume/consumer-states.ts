@@ -1,7 +1,10 @@
 /**
  * Keeps the hidden streams of the consumers of `millrace/consume` consistent with their sources, whether or not a
  * consumer is running. It deletes them with their source, erases their copies when the source gets a deletion deadline,
- * and adds their waiting records to lags. An *orphan* is such a stream whose source has been deleted.
+ * and adds their waiting records to lags. An *orphan* is a hidden stream whose source has been deleted.
+ *
+ * A stream's *deletion deadline* is the time within which its removed records must leave the disk. Copies would outlive
+ * that, so the records of such a stream must have none.
  */
 import { systemRandom } from '../../base/random.ts';
 import { sideBySide } from '../../base/side-by-side.ts';
@@ -40,8 +43,8 @@ const ANSWER_INTERVAL = 250;
 /** A consumer that has not answered within this many milliseconds counts as crashed. */
 const ANSWER_PATIENCE = 5_000;
 /**
- * The settings of both hidden streams. Tombstones are kept for only ten minutes, because they merely have to last while
- * a starting consumer reads its state once.
+ * The settings of both hidden streams. Tombstones are kept for only ten minutes, because they only have to last while a
+ * starting consumer reads its state stream, so that it cannot read a record and miss the tombstone that follows.
  */
 const CONFIG: StreamConfig = {
   ...HIDDEN_STREAM_CONFIG,
@@ -50,8 +53,8 @@ const CONFIG: StreamConfig = {
 };
 
 /**
- * Why `repair` runs: the store is opening, background retention is making a round, or the user has asked for a full
- * pass.
+ * Why `repair` runs: the store is opening, background retention is making a round, or the user has called
+ * `store.compact()`. Retention is the task that removes records that are too old or exceed a stream's size.
  */
 export type Occasion = 'opening' | 'round' | 'request';
 type Edit = () => Promise<void>;
@@ -72,11 +75,14 @@ export class ConsumerStates implements ConsumerTies {
   readonly moves: ConsumerMoves;
   readonly #parts: Parts;
   readonly #streams: () => StoreStreams;
-  /** The ids of the streams that the program has opened, if their names could be default ones for dead letters. */
+  /**
+   * The ids of the streams that the program has opened, if their names begin with `DEAD_LETTER_PREFIX`, as the default
+   * names of streams for dead letters do.
+   */
   readonly #opened = new Set<number>();
   /**
-   * Whether `repair` may have work. A crash, or an older release that does not know the hidden streams, may have
-   * deleted a source and left its hidden streams, or given it a deletion deadline and left its copies.
+   * Whether `repair` may have work. A crash, or an older release of millrace that does not know the hidden streams, may
+   * have deleted a source and left its hidden streams, or given it a deletion deadline and left its copies.
    */
   #mayHaveOrphans = false;
 
@@ -141,7 +147,8 @@ export class ConsumerStates implements ConsumerTies {
       const { reference, deadLetters, deadLetter, nextRetryAt, lastError } = summary;
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
       // Predict what the consumer will do at its next start. If its offset was moved back, it drops the waiting records
-      // after that offset. If the offset was moved forward, it drops all of them.
+      // after that offset. If the offset was moved forward, at least past the last record that it has finished, it
+      // drops all of them.
       const isForward = offset > summary.offset && offset >= (summary.finished?.end ?? 0);
       const waiting = isForward ? 0 : Math.min(summary.waiting, offset + 1);
       const isRewound = offset === summary.offset && moved.has(`${prefixOf(sourceId, reference)}copies`);
@@ -179,8 +186,9 @@ export class ConsumerStates implements ConsumerTies {
     const range =
       feedEnd === undefined ? await unlessGone(this.#rangeOf(sourceId), undefined) : { nextOffset: feedEnd, epoch };
     if (range === undefined || range.epoch !== epoch) return lag;
-    // Some finished records may have been removed from the source, and so from `lag`. Subtracting them all could give
-    // too little, so the result is bounded from below by the records that are known to be unfinished.
+    // Some finished records may have been removed from the source, and so from `lag`. Subtracting all finished
+    // `records` would then count those twice, so the result is at least the number of records that are known to be
+    // unfinished.
     return Math.min(lag, Math.max(lag - records, unfinished, 1 + Math.max(0, range.nextOffset - end)));
   }
 
@@ -220,7 +228,8 @@ export class ConsumerStates implements ConsumerTies {
   }
 
   async forget(sourceId: number, reference: string, deleteOffset: () => Promise<unknown>): Promise<boolean> {
-    // If the listing fails, the state stays. The consumer then notices at its next start that its offset was deleted.
+    // If the hidden streams cannot be listed, they are not deleted. The consumer then notices at its next start that
+    // its offset was deleted.
     const streams = (await this.#list(prefixOf(sourceId, reference)).catch(unlessCoded)) ?? [];
     if (streams.length === 0) return false;
     // Delete the offset first: if a crash left the offset without the state, the consumer would skip its waiting
@@ -250,7 +259,8 @@ export class ConsumerStates implements ConsumerTies {
 
   /**
    * Deletes the stream for dead letters of a consumer whose source is gone. It does so only if the stream has the
-   * default name, and nobody has opened, written, configured or consumed it.
+   * default name, which is derived from the source and the reference, and nobody has opened, written, configured or
+   * consumed it.
    */
   async #deleteUnusedDeadLetters(stateName: string, sourceName: string): Promise<void> {
     const streams = this.#streams();
@@ -301,7 +311,7 @@ export class ConsumerStates implements ConsumerTies {
   /**
    * Returns a function that erases the copies, if a deletion deadline forbids them. For a feed, finding out means
    * reading all copies to learn which streams they came from. To keep opening the store fast, that is done at opening
-   * only if the copies stream already has a deadline itself.
+   * only if the copies stream has a deadline itself, which shows that an earlier erasure has at least begun.
    */
   async #findErasure(
     source: StreamDescription,
@@ -318,8 +328,8 @@ export class ConsumerStates implements ConsumerTies {
   }
 
   /**
-   * Filters out the streams of which a consumer has waiting or unfinished records, because retention must not delete
-   * those streams.
+   * Takes streams that have no records left and are due for automatic deletion. Leaves out those of which a consumer
+   * still has waiting or unfinished records, because its hidden streams would be deleted along with them.
    */
   async withoutWaiting(streams: readonly StreamDescription[]): Promise<StreamDescription[]> {
     const free = new Map(streams.map((stream) => [stream.streamId, stream]));
@@ -363,8 +373,8 @@ export class ConsumerStates implements ConsumerTies {
     for (const { name: copiesName } of related) {
       const copies = (await this.#streams().findIndex(copiesName))?.handle;
       if (copies === undefined) continue;
-      // If the stream already had a deadline, no live copies of its records exist. Trimmed copies may still be on disk,
-      // so only the deadline of the copies stream is shortened.
+      // If the stream already had a deadline, its copies were trimmed when that was set, and consumers have made none
+      // since. Trimmed copies may still be on disk, so only the deadline of the copies stream is shortened.
       await unlessGone((config.deletionDeadline === undefined ? eraseAll : shorten)(copies, deadline), undefined);
     }
   }

@@ -10,15 +10,15 @@ export interface OffsetGuard {
 
 /**
  * Keeps other code from storing an offset under the name of a running consumer of `millrace/consume`. That includes the
- * consumer's own handler: after a crash, an offset that the handler stored would look like a move by an operator, and
- * the consumer would drop its waiting records.
+ * consumer's own handler: after a crash, an offset that the handler stored would look like a move by an operator, and a
+ * consumer that is moved forward drops its waiting records.
  */
 export class OffsetGuards {
   readonly #guards = new Map<string, OffsetGuard>();
 
   /**
-   * Guards the consumer against storing the offset `only`, or any offset if `only` is undefined. Returns a function
-   * that removes the guard.
+   * Keeps other code from storing the offset `only` under the consumer's name, or any offset if `only` is undefined.
+   * Returns a function that removes the guard.
    */
   add(streamId: number, reference: string, only: number | undefined, guard: OffsetGuard): () => void {
     const key = keyOf(streamId, reference, only);

@@ -34,7 +34,10 @@ interface Part {
 const NEVER = -1;
 
 export class SharedBatchJudge implements BatchJudge, LocalBatch {
-  /** Offsets are not written to the ring, but count towards the size limit as they do with a WAL. */
+  /**
+   * Offsets are not written to the ring, but their bytes count towards the largest size of a batch, as they do with a
+   * WAL.
+   */
   readonly trackingBytes: number = 0;
   /** The number of the batch's streams plus the number of its consumer offsets. */
   readonly entries: number;
@@ -73,8 +76,8 @@ export class SharedBatchJudge implements BatchJudge, LocalBatch {
   }
 
   /**
-   * Takes the hold that keeps the batch's offsets on one stream in call order with offsets stored outside the batch.
-   * The judge ends the hold when the batch is decided.
+   * Takes a *hold* from one stream's tracker. It keeps call order, by making offsets that the batch's consumers store
+   * later wait for the batch. The judge ends the hold once the batch is applied or has failed.
    */
   keepInOrder(hold: BatchedOffsetsHold): void {
     this.#holds.push(hold);

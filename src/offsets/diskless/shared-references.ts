@@ -4,14 +4,14 @@
  * the commit of its records, and only if the coordinator still has the id that this process expected. If not, another
  * process has published under the same name, which is a *conflict*.
  *
- * A buffered offset reaches the coordinator seconds after its call. So each write carries the time of the call, and the
- * database orders the writes of different processes by that time, on its own clock
+ * A buffered offset reaches the coordinator seconds after its call, perhaps after a newer offset from another process.
+ * So each write carries the time of the call, which PostgreSQL converts to its own clock, and the later call wins
  * (`consumer_stamps` in docs/internals/formats/postgres.md). These designs were rejected:
  *
  * - Writing each offset at once would make every `storeOffset` a transaction, and let it fail in an outage.
  * - Letting the higher offset win would undo steps back.
- * - Comparing with the value that this process last saw cannot tell whether another process wrote before the call or
- *   after it.
+ * - Comparing with the value that this process last saw would reveal that another process has written, but not whether
+ *   before the call or after it.
  *
  * A *refusal* is an error with which the coordinator rejects an offset, as for too many consumers. The call that stored
  * the offset may have resolved long before, so the refusal is kept for the consumer's next call or for `flush`.
@@ -100,10 +100,13 @@ export class SharedReferences implements StreamReferences {
   readonly #heldCalls = new Map<string, Call>();
   /** The coordinator's offsets as last listed, with this process's writes since. */
   #known = new Map<string, number>();
-  /** The time and the result of the last lookup that `refresh` made. A failed lookup is not kept. */
+  /**
+   * When `refresh` last listed the coordinator's offsets, to update `#known`, and the result of the caller's `look`,
+   * which ran at the same time. A failed attempt is not kept.
+   */
   #refreshed: { readonly at: number; readonly found: Promise<unknown> } | undefined;
   readonly #held = new HeldOffsets();
-  /** Calls of `store` whose offset is being checked. */
+  /** Calls of `store` that wait for their `check`, such as whether the offset lies within the stream. */
   readonly #checking = new Set<Promise<unknown>>();
   /**
    * Each consumer's latest call in `#checking`. Checks finish in any order, so each call waits for the one before it to
@@ -165,8 +168,8 @@ export class SharedReferences implements StreamReferences {
   ): Promise<void> {
     const { turn } = this.#held;
     const call = { at: systemClock.monotonic(), isDurable: durable };
-    // `take` buffers the offset and calls `#watch` in one synchronous step. `discard` reports a dropped offset only to
-    // calls that watch, so it must not run between the two.
+    // `take` buffers the offset and calls `#watch` in one synchronous step. If `discard` ran between the two, it would
+    // drop the offset without making this call reject.
     const take = (verdict?: unknown): (() => void) | undefined => {
       this.#tell(reference);
       call.isDurable ||= verdict === 'durable' || (offset !== undefined && offset < (this.#latest(reference) ?? 0));
@@ -197,8 +200,8 @@ export class SharedReferences implements StreamReferences {
     const { clock, maxInterval, lastIdLookups } = this.#host;
     return lastIdLookups?.waitLimit.ask(() => {
       const at = clock.monotonic();
-      // A listing is reused for `maxInterval`. A newer one would not be exact either, because other processes buffer
-      // their offsets for just as long.
+      // A listing of the coordinator's offsets, which lets `store` recognise a step back, is reused for `maxInterval`.
+      // A newer one would not be exact either, because other processes buffer their offsets for just as long.
       if (this.#refreshed === undefined || at - this.#refreshed.at >= maxInterval)
         this.#refreshed = { at, found: this.#listBeside(look) };
       return this.#refreshed.found as Promise<Found>;
@@ -269,8 +272,8 @@ export class SharedReferences implements StreamReferences {
     const later = this.#held.end(hold);
     if (later === undefined) return;
     if (isApplied) {
-      // Drop these consumers' buffered offsets. An earlier batch of the same commit released them, so they are older
-      // than this batch's offsets.
+      // Drop these consumers' buffered offsets. `prepare` wrote the earlier ones and later ones are still held, so
+      // these had waited for an earlier batch that the same flush committed. They are older than this batch's offsets.
       for (const reference of hold.offsets.keys()) this.#pending.delete(reference);
       applyOffsets(this.#known, hold.offsets);
       this.#deltas += 1;
@@ -403,7 +406,8 @@ export class SharedReferences implements StreamReferences {
 
   /**
    * Records a conflict: the coordinator refused some of the publisher's records, so its later records that are still in
-   * flight must be refused too. `skipped` lists, in ascending order, the ids that the other process used or skipped.
+   * flight must be refused too, or their higher ids would make a retry of the refused ones look like duplicates.
+   * `skipped` lists, in ascending order, the ids that the other process used for other records or skipped.
    */
   noteConflict(reference: string, skipped: readonly number[]): void {
     const gaps = this.#conflicts?.get(reference) ?? [];

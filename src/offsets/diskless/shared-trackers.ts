@@ -18,7 +18,7 @@ import { type BatchOffsets, type TrackedStream, Trackers } from '../../tracking/
 const NO_OFFSETS: BatchOffsets = new Map();
 /**
  * The most streams plus consumer offsets in one batch. Within this limit, the batch's runs fit into one segment, and
- * its commit fits into one block of the manifest.
+ * the description of its commit fits into one block, the unit in which the manifest is written.
  */
 const BATCH_ENTRIES_MAX = SEGMENT_RUNS_MAX / 2;
 
@@ -88,7 +88,9 @@ export class SharedTrackers extends Trackers<SharedReferences> {
     return (await waitLimit.ask(() => lookups.findRuns(streamId, 0, ONE_RUN)))?.nextOffset;
   }
 
-  /** Stops the background lookups that watch for the end of an outage. Called when the store closes. */
+  /**
+   * Stops repeating a failed query to find out when the coordinator is reachable again. Called when the store closes.
+   */
   stop(): void {
     this.#lastIdLookups.waitLimit.stop();
   }

@@ -15,8 +15,9 @@ const NEAR_RUNS = { maxRuns: 16, maxBytes: Infinity };
 
 /**
  * Takes `consumers` whose lag is the number of offsets up to the end of the stream. With the unit `'records'`, it
- * subtracts all gaps. With `'offsets'`, it only subtracts the gap after the newest record. If a read fails, it calls
- * `onFailure` and returns the lags unchanged. The lag of an overtaken consumer must have been counted from `logStart`.
+ * subtracts all gaps. With `'offsets'`, it subtracts only a gap at the very end of the stream, after the newest record
+ * that still exists. If a read fails, it calls `onFailure` and returns the lags unchanged. The given lag of an
+ * overtaken consumer must count from `logStart`, not from its offset.
  */
 export async function lagsIn(
   unit: LagUnit,
@@ -56,8 +57,8 @@ export async function lagsIn(
 
 /**
  * A cheap test for gaps at or after `from`, which saves most streams a walk over all their runs. The stream's settings
- * are not enough to tell: key compaction that was turned off since, or the salvage of a corrupt store, can have left
- * gaps anywhere.
+ * are not enough to tell: key compaction that was turned off since, or a repair that dropped the unreadable records of
+ * a corrupt store, can have left gaps anywhere.
  */
 async function mayHaveGaps(
   { coordinator, segments }: StreamContext,
@@ -70,7 +71,8 @@ async function mayHaveGaps(
   if ((near.runs.at(-1)?.endOffset ?? Infinity) >= near.nextOffset) return false;
   const { firstOffset, nextOffset, records, epoch } = await coordinator.streamTotals(streamId);
   if (records !== nextOffset - firstOffset) return true;
-  // The totals can hide gaps: if a trim has removed part of a run with gaps, they still count all records of that run.
+  // The totals can hide gaps: if a trim has removed part of a run with gaps, `records` still counts all records of that
+  // run, and the trimmed ones may make up for the missing ones.
   const { runs } = await coordinator.findRuns(streamId, 0, ONE_RUN);
   return !runs.every(isDense) || segments.counts.mayHideGaps(coordinator, streamId, epoch);
 }
@@ -92,8 +94,8 @@ async function gapsFrom(
   const gapsBefore = new Map<number, number>();
   let gaps = 0;
   /**
-   * If a start lies at `at`, records the gaps counted so far for it. Returns the next offset at which the walk must
-   * stop.
+   * If `at` is one of `starts`, saves the number of gaps before it. Returns the offset up to which to count next: the
+   * next start, but at most `limit` and `end`.
    */
   const step = (at: number, limit: number): number => {
     if (ahead.at(-1) === at) gapsBefore.set(ahead.pop() as number, gaps);

@@ -1,4 +1,7 @@
-/** Consumers whose positions are kept outside their streams, such as Kafka groups. Only lag reports see them. */
+/**
+ * *External* consumers keep their progress, here called their *position*, outside their stream's tracking. The consumer
+ * groups of millrace's Kafka server do so. Only reports of lag include them.
+ */
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { lagsIn } from './consumer-lag.ts';
 import type { StreamContext } from '../../stream/context.ts';
@@ -51,9 +54,10 @@ export class ExternalConsumers {
   }
 
   /**
-   * Returns what `stream.lags()` does, plus the external consumers. Clients fetch this list with a stream's
-   * description, even if they only want to append, so it must not wait for a slow object store. If counting records
-   * takes too long, the lags are given in offsets. The count continues, and later lists use its cached results.
+   * Lists the stream's own and its external consumers, with lags that count the records left to read. HTTP clients get
+   * this list with a stream's description, even if they only want to append, so it must not wait for a slow object
+   * store. If counting records takes too long, the lags count offsets instead, including those whose records key
+   * compaction has removed. The count continues, and later lists use its cached results.
    */
   async listWithStored(stream: Stream): Promise<ConsumerOffset[]> {
     const counting = this.#list('records', stream).then(async (stored) => {

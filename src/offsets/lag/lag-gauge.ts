@@ -1,7 +1,7 @@
 /**
- * Supplies the metrics of consumer lag. A *survey* collects the lags of all consumers, and the gauge keeps the largest.
- * A survey may read the tracking of every stream, so it runs only when somebody asks for metrics. The longer a survey
- * takes, the longer the gauge rests before it allows the next.
+ * Supplies the metrics of consumer lag. A *survey* collects the lags of all consumers, from a `LagSource` (in this
+ * file, the *source*), and the `LagGauge` keeps the largest. A survey may read the tracking of every stream, so it runs
+ * only when somebody asks for metrics. The longer a survey takes, the longer the gauge rests before it allows the next.
  */
 import type { Background } from '../../base/background.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -21,11 +21,17 @@ const REST_FACTOR = 20;
 const PATIENCE = 2_000;
 const SECOND = 1_000;
 
-/** The name of a stream or of a feed's index, its consumers, and a function that dates their oldest unread records. */
+/**
+ * The name of a stream or of a feed's index, its consumers, and a function that finds the timestamp of a consumer's
+ * oldest unread record.
+ */
 export type StreamLags = readonly [string, readonly ConsumerOffset[], UnreadTime?];
 
 export interface LagSource {
-  /** Returns a text that changes whenever any lag may have changed, or `undefined` if the source cannot tell. */
+  /**
+   * Returns the *revision*, a text that changes whenever any lag may have changed, or `undefined` if the source cannot
+   * tell.
+   */
   revision?(): Promise<string | undefined>;
   /**
    * Yields every stream that has consumers. A stream that cannot be read is skipped for the purpose `'gauge'`, and
@@ -65,8 +71,9 @@ export class LagGauge {
   /** Milliseconds that the last complete survey took. */
   #duration = 0;
   /**
-   * The source's revisions at the last two complete surveys. A survey is skipped only if both equal the current one,
-   * because during the first survey at a revision, this process's memory may not have caught up with it yet.
+   * The source's revisions at the last two complete surveys. A survey is skipped only if both equal the current one, so
+   * each revision is surveyed twice. A survey also uses what this process has in memory, which during the first one may
+   * not yet have reflected the change behind the new revision.
    */
   #revisions: readonly (string | undefined)[] = [undefined, undefined];
 
@@ -101,7 +108,10 @@ export class LagGauge {
     return keepLargest(lags).map((lag) => named(lag, this.#ages));
   }
 
-  /** The consumers that retry or have dead letters, whatever their lag. Those with most dead letters come first. */
+  /**
+   * The *failing* consumers: those that have a retry of a record scheduled or have dead letters, whatever their lag.
+   * Those with most dead letters come first.
+   */
   failing(): NamedLag[] {
     return this.#failing.slice(0, LAG_SERIES_MAX).map((lag) => named(lag, this.#ages));
   }
@@ -227,7 +237,8 @@ export class LagGauge {
 }
 
 /**
- * Swallows the error of a deleted or corrupt stream, so that the other streams are still reported. Rethrows the rest.
+ * Swallows a `MillraceError` that is not retryable, as for a deleted or corrupt stream, so that the other streams are
+ * still reported. Rethrows any other error.
  */
 export function unlessOutage(error: unknown): undefined {
   if (isMillraceError(error) && !error.retryable) return undefined;

@@ -25,9 +25,14 @@ import type { StoreStreams } from '../../stream/store-streams.ts';
 interface Findings {
   /** The ids of the streams in which some offsets ahead of a consumer have no record. */
   readonly gapped: Set<number>;
-  /** One function for each stream whose records could not be counted. Calling it tries that count again. */
+  /**
+   * One function for each stream in which a failed read kept the records ahead of its consumers from being counted.
+   * Calling it tries that count again.
+   */
   readonly retries: (() => Promise<{ failed: boolean }>)[];
-  /** `times` and `read` are caches that all surveys share. */
+  /**
+   * Caches that all surveys share: `times` for the timestamps of unread records, and `read` for the tracking in runs.
+   */
   readonly times: UnreadTimes;
   readonly read: EntriesReader;
 }
@@ -47,8 +52,9 @@ export function lagSource(
     async revision() {
       const revisions = await context.coordinator.changeRevisions();
       if (revisions === undefined) return undefined;
-      // Retry only the failed counts, and change the revision when one succeeds. That way, a count that keeps failing
-      // does not cause a survey of all streams each time.
+      // `LagGauge` skips its survey while the text returned here stays the same. So retry the last survey's failed
+      // counts here, and change the text only when one succeeds. That way, a count that keeps failing does not cause a
+      // survey of all streams each time.
       for (const retry of last.retries) if (!(await retry()).failed) recoveries += 1;
       return `${revisions.streams} ${external.source !== undefined} ${recoveries}`;
     },
@@ -97,8 +103,8 @@ export function lagSource(
 }
 
 /**
- * Yields pages of the streams that may have consumers: those with stored offsets, and those in `withoutOffsets`. A
- * shared store has no `manifest`, and asks its coordinator instead.
+ * Yields pages of the streams that may have consumers: those with stored offsets, and those in `withoutOffsets`, whose
+ * consumers the coordinator may not know of. A shared store has no `manifest`, and asks its coordinator instead.
  */
 async function* candidates(
   { coordinator }: StreamContext,

@@ -18,9 +18,9 @@ const KNOWN_MAX = 10_000;
 export type UnreadTime = (consumer: ConsumerOffset) => Promise<number | undefined>;
 
 /**
- * Both methods take `end`, the offset or position up to which the lags were counted. The cache key includes `end -
- * lag`. An append leaves that value unchanged, while the removal of an unread record raises it and so causes a new
- * read.
+ * Both methods take `end`, the offset or position up to which the lags were counted. The cache key includes
+ * `end - lag`. An append raises both numbers and leaves the key unchanged. The removal of an unread record lowers only
+ * the lag, so the timestamp is read again.
  */
 export class UnreadTimes {
   readonly #context: StreamContext;
@@ -34,8 +34,9 @@ export class UnreadTimes {
     const { coordinator, shared, tail } = this.#context;
     const target = { streamId, name, readBytes: SMALLEST_READ.readBytes };
     return async ({ offset, lag }) => {
-      // A truncation lets other records take the same offsets, so the key includes the epoch and the unflushed
-      // truncations. A shared store is never truncated, and skips the query for the epoch.
+      // A truncation lets other records take the same offsets, so the key includes the coordinator's epoch and the
+      // number of truncations that are not flushed yet, which that epoch lacks. A shared store is never truncated, and
+      // skips the query for the epoch.
       const stored = shared ? undefined : await coordinator.findRuns(streamId, 0, ONE_RUN);
       const history = `${stored?.epoch} ${tail.unflushed.truncations(streamId, Infinity).count}`;
       return this.#remembered(`${streamId} ${history} ${offset} ${end - lag}`, async () => {

@@ -48,7 +48,7 @@ export class BatchedOffsets {
 
   /**
    * Called when the batch enters the log. Returns the offsets to write for it. `current` returns a consumer's offset
-   * before the batch, which is written again if it has superseded the batch's.
+   * before the batch, which is written instead of the batch's if it was stored after the batch's `commit` was called.
    */
   placed(batch: BatchedSet, current: (reference: string) => number | undefined): Map<string, number | undefined> {
     const superseded = this.#waiting.get(batch);

@@ -19,7 +19,10 @@ import type { TrackingSettings } from '../tracking-policy.ts';
 import { StreamTracker, type TrackerHost } from './tracker.ts';
 import { type BatchOffsets, type TimeSource, type TrackedStream, Trackers } from '../../tracking/trackers.ts';
 
-/** What the trackers need of the lanes. A stream is written either by the store's own lane or by a producer's lane. */
+/**
+ * What the trackers need of the lanes. A stream is written either by the store's *own lane*, that of the thread that
+ * opened the store, or by a producer's lane.
+ */
 export interface TrackingLanes {
   /** Whether the store's own lane has nothing to flush. */
   ownIsEmpty(): boolean;
@@ -36,7 +39,10 @@ export class LogTrackers extends Trackers<StreamTracker> {
   readonly #host: Required<Pick<TrackerHost, 'clock' | 'settings' | 'later' | 'time'>>;
   /** Ids of the streams that may need a snapshot as the open slot generation ends. */
   readonly #logged = new Set<number>();
-  /** The streams whose `touch` is postponed until the gate of `holdBehind` opens. Absent if no gate is shut. */
+  /**
+   * The streams that need a write only to get a snapshot (`StreamTracker.touch`), while `holdBehind` postpones such
+   * writes. Otherwise absent.
+   */
   #untouched: Set<number> | undefined;
 
   constructor(
@@ -97,8 +103,8 @@ export class LogTrackers extends Trackers<StreamTracker> {
 
   async #write(stream: TrackedStream, source: TrackingSource): Promise<void> {
     await this.#lanes.track(stream, source);
-    // If the frames were sent to a producer that then died, they were written to the store's own lane instead. So check
-    // again whether the stream must be kept open.
+    // `#log` does not keep open a stream that a producer writes. But if that producer died, the frames went to the
+    // store's own lane instead, and the stream must stay open after all. So call `#log` again.
     this.#log(stream);
   }
 
@@ -119,8 +125,8 @@ export class LogTrackers extends Trackers<StreamTracker> {
   takeSnapshots(): Map<number, TrackingSnapshot> {
     const snapshots = new Map<number, TrackingSnapshot>();
     for (const streamId of this.#logged) {
-      // The end of this lane's slot generation says nothing about how far a producer's lane has written its streams, so
-      // their snapshots have to wait.
+      // A snapshot must match the stream's log up to the end of the segment that holds it. The records of a stream that
+      // a producer writes are flushed from another lane, so its snapshot has to wait.
       if (this.#lanes.holds(streamId)) continue;
       this.#logged.delete(streamId);
       const stream = this.streams.find(streamId);
@@ -136,7 +142,8 @@ export class LogTrackers extends Trackers<StreamTracker> {
     const held = holdsBelow(runs, firstOffset);
     const stream = this.streams.find(streamId);
     if (stream === undefined) {
-      // Open the stream in the background: `load` then forces the snapshot that frees the trimmed runs.
+      // `held` means that trimmed runs stay on disk because tracking is still loaded from them. Open the stream in the
+      // background: `load` then forces a snapshot, which makes those runs unnecessary.
       if (held) this.streams.reopen(streamId);
       return;
     }
@@ -161,8 +168,9 @@ export class LogTrackers extends Trackers<StreamTracker> {
   }
 
   /**
-   * Postpones the writes that force snapshots until the gate opens, at the user's first change. A write before that
-   * would make this store take over the replica.
+   * Postpones the writes that force snapshots until `gate` first opens. A replica is written by one store at a time,
+   * and `gate` keeps this store's changes off the disk until it has claimed that role. Any write starts the claim,
+   * which stops another store that still writes the same replica. Only a change by the user should cause that.
    */
   holdBehind(gate: ChangeGate): void {
     const untouched = (this.#untouched = new Set());

@@ -1,10 +1,13 @@
 /**
  * The tracker of one stream in a store with a WAL. It buffers the latest offset of each consumer, and writes the buffer
- * to the log as one delta when `waitBeforeDelta` allows. Publishing ids need no delta, because the frames of their
- * records carry them.
+ * to the log as one delta at intervals that `waitBeforeDelta` chooses so that tracking stays a small share of the
+ * stream's bytes. Publishing ids need no delta, because the frames of their records carry them.
  *
  * `state` holds exactly the tracking that has entered the log, and never a buffered offset. So a snapshot of `state`
  * contains nothing that the log up to that point lacks.
+ *
+ * A *Kafka publisher* is a publisher that millrace's Kafka server makes for a client with idempotent writes. Each start
+ * of a client makes a new one, so they *expire*: the tracker forgets those that have been idle for a day or more.
  */
 import { assert } from '../../base/assert.ts';
 import { type Clock, SteadyTime } from '../../base/clock.ts';
@@ -36,7 +39,7 @@ export interface TrackerHost {
   write(source: TrackingSource): Promise<void>;
   /** Calls `callback` after the delay. Returns a function that cancels the timer. */
   later(milliseconds: number, callback: () => void): () => void;
-  /** The time by which Kafka producers expire. By default, the tracker creates its own. */
+  /** The clock that measures how long Kafka publishers have been idle. By default, the tracker creates its own. */
   readonly time?: SteadyTime;
   /** Tells the host that the result of `stats` or `isBuffering` may have changed. */
   changed?(): void;
@@ -50,11 +53,12 @@ export interface TrackerHost {
 export class StreamTracker implements StreamReferences {
   readonly state: TrackingState;
   /**
-   * The publisher of the latest record, provided that `#unsnapshotted` has counted it and the host will call
-   * `takeSnapshot`. Further records of this publisher in the open slot generation then skip both steps.
+   * The publisher of the latest record, provided that `published` has done two things for it in the open slot
+   * generation: added it to `#unsnapshotted`, the measure of the tracking since the last snapshot, and made sure that
+   * the host will call `takeSnapshot`. Further records of this publisher then skip both.
    */
   #notedPublisher: string | undefined;
-  /** Whether a Kafka producer has written to the open slot generation. */
+  /** Whether a Kafka publisher has written to the open slot generation. */
   #hasProducer = false;
   /** Whether `published` has called `host.changed` since the last call of `stats`. One such call is enough. */
   #isChangeTold = false;
@@ -203,8 +207,8 @@ export class StreamTracker implements StreamReferences {
   truncate(nextOffset: number, firstOffset: number): void {
     this.state.truncate(nextOffset);
     this.#batched?.truncate(nextOffset);
-    // The truncation removes the newest runs, and with them the tracking that they hold. So the segment that commits
-    // the truncation must contain a snapshot.
+    // The truncation removes the newest runs, and with them the tracking that they hold. So the flush that reports the
+    // truncation to the coordinator must also write a snapshot.
     this.#unsnapshotted.wantSnapshot();
     for (const [reference, offset] of this.#pending) {
       if (offset === undefined || offset < nextOffset) continue;
@@ -242,7 +246,7 @@ export class StreamTracker implements StreamReferences {
     this.#arm();
   }
 
-  /** Nobody has to wait, because all publishers were loaded when the stream was opened. */
+  /** A publisher need not wait for its last id, because all last ids were loaded when the stream was opened. */
   ready(): undefined {
     return undefined;
   }
@@ -270,8 +274,8 @@ export class StreamTracker implements StreamReferences {
 
   /**
    * Returns an encoded snapshot if one is due: if it was forced, or if the tracking written since the last snapshot is
-   * larger than a new one or is spread over too many runs. It is called when a slot generation ends, so the snapshot
-   * covers that slot generation and all earlier ones.
+   * larger than a new snapshot or is spread over too many runs. It is called when a slot generation ends, so the
+   * snapshot covers that slot generation and all earlier ones.
    */
   takeSnapshot(): Uint8Array | undefined {
     this.#notedPublisher = undefined;
@@ -289,8 +293,8 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * Forgets the publishers of Kafka producers that have been idle for too long. No delta records this, only the next
-   * snapshot. If a crash loses that snapshot, the producers merely expire later.
+   * Forgets the Kafka publishers that have expired. No delta records this, only the next snapshot. If a crash loses
+   * that snapshot, they merely expire later.
    */
   #expireProducers(): void {
     this.#hasProducer = false;
@@ -423,7 +427,8 @@ export class StreamTracker implements StreamReferences {
   }
 
   /**
-   * Whether storing the offset adds a consumer at or above the log start. Only those consumers count against the limit.
+   * Whether storing the offset adds a consumer at or above the log start. Only those consumers count against
+   * `REFERENCES_MAX`, because the others can be evicted.
    */
   #joinsLog(reference: string, offset: number | undefined): boolean {
     const isInLog = (at: number | undefined): boolean => at !== undefined && at >= this.#firstOffset;

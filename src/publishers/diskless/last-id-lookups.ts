@@ -1,20 +1,23 @@
 /**
  * Asks the coordinator for the last ids of a shared stream, and confirms duplicates before they are answered.
  *
- * A process that already knows a higher id answers "duplicate" without comparing records, as a local store does. That
- * would be wrong for an id that a conflict has refused. So a process *notes* such ids with the coordinator before it
- * reports the conflict, and later also the range of ids that it holds back because of it. PostgreSQL keeps the notes
- * for at least a week, in the table `consumer_stamps`.
+ * A process that already knows a higher id answers "duplicate" without comparing records, as a store that is not shared
+ * does. That would be wrong for an id that a conflict has refused, whose record may not be stored. So a process *notes*
+ * such ids with the coordinator before it reports the conflict, and later also the range of ids that it holds back
+ * because of it. PostgreSQL keeps the notes for at least a week, in the table `consumer_stamps`.
  *
  * Before any duplicate is answered, `confirm` asks for the notes and whether the stream still exists, in one query for
- * the calls that arrive together. For a noted id it searches for the original, and answers as `resends.ts` lists for a
- * resend. If the search finds nothing certain, an id that the conflict found overtaken is still refused, within the
- * publisher's latest 256 ranges of such ids. An id that another record has taken is then refused only by the process
- * that reported the conflict.
+ * the calls that arrive together. For a noted id it searches the stream for the original. An equal record confirms the
+ * duplicate. Another record or none *refutes* it, and the call is refused. If the search cannot tell, what was found at
+ * the time of the conflict decides:
+ *
+ * - If the id had no record, every process refuses it. The notes keep each publisher's latest 256 ranges of such ids.
+ * - If it had another record, only the process that reported the conflict refuses it.
+ * - An id that is not refused is a duplicate, unless the search was interrupted: then the call gets a retryable error.
  *
  * If the coordinator fails or takes over 2 s, the call rejects with `ERR_MILLRACE_UNAVAILABLE`. Its fresh records may
- * be stored, and are duplicates in the retry. Later duplicates and empty batches, of any stream, do not wait until the
- * coordinator has answered again.
+ * be stored, and are duplicates in the retry. Until the coordinator answers again, later duplicates of any stream
+ * reject at once.
  *
  * Only PostgreSQL's coordinator takes notes. With any other, only the process that reported a conflict knows of it. The
  * same holds for ids that a process held back while the coordinator did not answer.
@@ -27,7 +30,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { OriginalsSearch, type OriginalsSource } from './originals.ts';
 import type { WaitLimit } from '../../tracking/wait-limit.ts';
 
-/** The ids that were held back after one conflict. */
+/** The range of ids that were held back after one conflict, as it is noted with the coordinator. */
 interface Note {
   readonly key: string;
   ids: IdRange;
@@ -90,7 +93,7 @@ export class LastIdLookups {
     const { coordinator, lookups, waitLimit } = this.#host;
     const write = (): Promise<void> =>
       coordinator.noteRefusedIds(this.#streamId, reference, note.ids, []).catch((error: unknown) => {
-        // A coordinator that takes no notes must not stop the store.
+        // An error that is not retryable means that this coordinator cannot keep notes, so do not try again.
         if (!isMillraceError(error) || error.retryable) throw error;
       });
     const failed = (): void => {
@@ -113,7 +116,8 @@ export class LastIdLookups {
         const id = record.publishingId;
         if (ids.has(id) || id < unknown[0] || id > unknown[1]) record.isRefuted = ids.has(id);
         // An interrupted search is worth a retry. If the original is gone for good, the record's verdict stays as it
-        // was: unless a conflict has refuted it, it is a duplicate by the last id alone, as in a local store.
+        // was: unless a conflict has refuted it, it is a duplicate by the last id alone, as in a store that is not
+        // shared.
         else if (wasInterrupted && !record.isRefuted) throw unconfirmed(reference, 'the originals could not be read');
       }
     }

@@ -81,8 +81,8 @@ export class OriginalsSearch {
   }
 
   /**
-   * The ids that other processes may treat as having no record. That is `missing`, unless the search has found a second
-   * sender, whose own resends of these ids may be true duplicates.
+   * The ids that other processes may treat as having no record, because higher ids have passed them. That is `missing`,
+   * or none if the search has found a second sender, whose own resends of these ids may be true duplicates.
    */
   get overtaken(): number[] {
     return this.#differs ? [] : this.missing;
@@ -130,8 +130,8 @@ export class OriginalsSearch {
   }
 
   /**
-   * Compares the records of a batch, and returns whether the search should go on. A missing offset ends the search,
-   * because the removed record may have been an original.
+   * Compares the next records that were read from the stream, and returns whether the search should go on. A missing
+   * offset ends the search, because the removed record may have been an original.
    */
   #take(batch: RecordBatch): boolean {
     if (this.#isOver) return false;

@@ -2,23 +2,25 @@
  * Decides whether published records that a commit has refused are duplicates, or conflict with another process.
  *
  * A process of a shared store may learn only at the commit of a *slot generation* (one use of a slot of the ring) that
- * a publisher has already reached an id elsewhere. The coordinator then refuses the run. The process searches the
- * stream for the original (`originals.ts`), and answers by what it finds:
+ * a publisher has already reached an id elsewhere. The coordinator then refuses the run that holds the publisher's
+ * records. The process searches the stream for the original (`originals.ts`). What it finds decides the answer to the
+ * append, and to a *resend*, a later call with the same id:
  *
  * - A record with the same key and value: the append is a duplicate, and so is a resend.
  * - Another record, as when two senders share a name, or no record, because a higher id has *overtaken* the id:
  *   `ERR_MILLRACE_CONFLICT`. A resend gets `ERR_MILLRACE_INVALID_ARGUMENT`, and needs a new id.
- * - Nothing, because of an outage or the search's time limit: the append is a duplicate if the records include the
- *   publisher's last id, and otherwise a conflict. A resend gets `ERR_MILLRACE_UNAVAILABLE`, and can be retried.
- * - Nothing for good, because records are removed or lost, or the search reaches its limit in bytes: the append is
+ * - No verdict, because of an outage or the search's time limit: the append is a duplicate if the refused records
+ *   include the publisher's last id, which suggests that the same call was stored elsewhere. Otherwise it is a
+ *   conflict. A resend gets `ERR_MILLRACE_UNAVAILABLE`, and can be retried.
+ * - No verdict for good, because records are removed or lost, or the search reaches its limit in bytes: the append is
  *   answered as in the previous case. A resend is a duplicate, like any id that is not above the last id.
  *
- * A conflict also rejects the publisher's other appends in that run, those in flight behind them, and trims that wait
- * for the stream. Other callers' appends succeed. If the rejected ids are reached elsewhere before they are resent,
- * their originals are searched for in the same way.
+ * A conflict also rejects the publisher's other appends in that run, those in flight behind them, and any trim of the
+ * stream that is waiting for these appends. Other callers' appends succeed. If the publisher's last id reaches the
+ * rejected ids through another process before they are resent, their originals are searched for in the same way.
  *
- * Before the process reports a conflict, it notes the ids with the coordinator, so that every process checks their
- * resends. `last-id-lookups.ts` describes that.
+ * Before the process reports a conflict, it notes the ids with the coordinator, so that every process searches for the
+ * original when one of them is resent. `last-id-lookups.ts` describes that.
  */
 import { addIds, type RefusedIds } from '../refused-ids.ts';
 import type { IdRange, Resent } from '../../tracking/stream-references.ts';
@@ -95,7 +97,8 @@ export class SlotGenerationResends {
 
   /**
    * Notes the refused ids with the coordinator, and which of them are `missing` from the stream. It ignores a
-   * `MillraceError` that is not retryable, because a coordinator that takes no notes must not stop the store.
+   * `MillraceError` that is not retryable, as from a coordinator that cannot keep such notes, because throwing it would
+   * fail the flush and stop the store.
    */
   async #tellOthers(
     { streamId, reference, pendingIds }: RefusedPendingIds,
