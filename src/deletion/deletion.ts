@@ -2,31 +2,43 @@
  * Removes the data that a store no longer keeps. Segments are immutable and shared by streams, so that takes three
  * steps. Retention trims a stream in the coordinator. Compaction rewrites objects without their dead data. An object
  * that is replaced, or has no live run left, becomes *garbage*, which is deleted after its grace period. A stream's
- * *deletion deadline* limits how long its removed records may stay on any disk, and shortens each wait.
+ * *deletion deadline* limits how long its removed records may stay on any disk, and shortens the waits between these
+ * steps, including the grace period.
  *
- * `retention/` finds and commits trims, `garbage/` deletes objects, and `wal/` flushes and erases the WAL. `Deletion`
- * is the schedule. It runs three background tasks, and two passes of one task never overlap:
+ * `retention/` finds and commits trims, the *collector* in `garbage/` deletes objects, and `wal/` flushes and erases
+ * the WAL. `Deletion` is the schedule. It runs three background tasks, and two passes of one task never overlap:
  *
- * - `housekeeping` trims whole runs, ends expired leases and reservations of object keys, deletes the garbage that is
- *   due, and once an hour sweeps away unfinished objects. One such pass is a *round*.
- * - `expiry` trims inside runs by age and then by size, deletes emptied streams, and repairs consumers' streams.
+ * - `housekeeping` trims whole runs, and deletes the garbage that is due. It ends the expired *leases* of compaction
+ *   jobs on their inputs, and the expired *reservations* of keys for new objects. Once an hour it *sweeps*: it deletes
+ *   the temporary files and partial uploads of killed processes. One such pass is a *round*.
+ * - `expiry` trims inside runs, by age (`retention.maxAge`) and then by size (`retention.maxBytes`). It deletes the
+ *   *emptied* streams: those with `retention.deleteWhenEmpty` whose records have all expired. It also *repairs* the
+ *   internal streams in which `millrace/consume` keeps its state and copies of failed records: it deletes those whose
+ *   source stream is gone, and erases the copies that a deletion deadline forbids.
  * - `space` compacts to free a full disk, and resizes the *reserve*, the disk space that is set aside for doing so.
  *
  * The order of events is:
  *
- * - After a flush commits: trim whole runs, unless the store is shared. The coordinator also prompts the collector
- *   when a change makes garbage.
+ * - After a flush commits: trim whole runs, unless the store is shared. Whenever a commit makes garbage, the collector
+ *   also checks whether too much of it is waiting.
  * - On the timer: each task runs every 10 s. A short deletion deadline makes housekeeping run more often.
- * - In `compact()`: flush and erase the WAL (`Store` does that first), housekeeping, expiry, free space, move feeds'
- *   index entries from the coordinator's *journals* to segments, compact, housekeeping again, and resize the reserve.
+ * - In `compact()`: flush and erase the WAL (`Store` does that first), housekeeping, expiry, free space, move the
+ *   coordinator's *journals* (its lists of the records that were lately added to feeds) to segments, compact,
+ *   housekeeping again, and resize the reserve.
  * - At close: free space, trim whole runs, expiry, compact, resize the reserve, and last housekeeping.
  *
  * Invariants: the coordinator refuses a trim of retention if the stream's epoch or config has changed since the trim
- * was computed. It forgets an object only once the object store has confirmed the deletion. One clock that is ahead
- * expires nothing early.
+ * was computed. The coordinator forgets an object only once the object store has confirmed the deletion. Ages are
+ * measured by the earlier of the coordinator's clock and the process's, so no record expires early if just one is
+ * ahead.
  *
- * A *frame* holds consecutive records of one stream in the ring, and a *slot generation* is one use of a slot. Long
- * loops let the event loop run after each *slice* of work. `_WORK` constants estimate that work in microseconds.
+ * Terms:
+ * - A *compacted* stream has `cleanup: 'compact'`, so key compaction drops its *replaced* values.
+ * - The *writer* is the part of a store that appends and flushes.
+ * - Copies of a store, such as one restored from a backup, may use the same *location* in an object store. One of them
+ *   is its *owner*. The others delete only objects that they have written themselves.
+ * - A *frame* holds consecutive records of one stream in the ring, and a *slot generation* is one use of a slot.
+ * - Long loops let the event loop run after each *slice* of work. `_WORK` constants estimate that work in microseconds.
  */
 import type { Background, Task } from '../base/background.ts';
 import type { ChangeGate } from '../base/change-gate.ts';
@@ -56,9 +68,12 @@ const CATCH_UP_TIME = 5_000;
 const GIVE_UP_TIME = 1_000;
 /** Closing waits this long for the last round of housekeeping. */
 const LAST_ROUND_TIME = 2_000;
-/** The last round deletes objects in smaller steps, so that the coordinator records them before the time is up. */
+/**
+ * The last round deletes only this many objects at a time, so that the coordinator has recorded the deletions when
+ * `LAST_ROUND_TIME` is up.
+ */
 const DELETE_AT_CLOSE = 100;
-/** Closing grows the reserve by up to this much, because a store's processes may all end before the timer fires. */
+/** Closing grows the reserve by up to this much, because the `space` task never runs in short-lived processes. */
 const RESERVE_STEP_BYTES: number = 4 * MIB;
 
 export interface HousekeepingCounters extends CollectorCounters {
@@ -117,7 +132,8 @@ export class Deletion {
   start(compactInBackground: boolean): void {
     const { collector, compaction, journals, room, shared, writer } = this.#parts;
     let requested: Promise<void> | undefined;
-    // A shared store leaves this to housekeeping. Checking all streams at every commit of every process costs too much.
+    // A shared store trims whole runs only in housekeeping. Checking all streams at every commit of every process costs
+    // too much.
     if (writer !== undefined && !shared) {
       writer.onCommitted = () => {
         const trims = this.#retention.trimRuns();
@@ -139,8 +155,8 @@ export class Deletion {
   }
 
   /**
-   * Repairs the streams in which `consume` keeps copies of failed records, as the store opens. A short process ends
-   * before the timer fires, and a store that is closing can no longer read or trim those streams.
+   * Repairs the streams of `millrace/consume` as the store opens. A short-lived process ends before `expiry` runs on
+   * its timer, and the repair cannot wait for the close, when those streams can no longer be read or trimmed.
    */
   async repairConsumers(): Promise<void> {
     const { background, consumers } = this.#parts;
@@ -154,7 +170,8 @@ export class Deletion {
     await this.keepHouse();
     await this.#expiry.run(() => this.#expire(true));
     const reclaimed = await compaction.reclaim(room, undefined, request);
-    // Compaction runs even if the journals cannot be moved. The request may be invalid here: compaction checks it.
+    // Compaction runs even if the journals cannot be moved. `request` may even be `null` here, because only
+    // `compaction.compact` validates it.
     const [moved] = await Promise.allSettled([journals?.moveAll((request as CompactRequest | null)?.signal)]);
     const summary = await compaction.compact(request, reclaimed);
     await this.keepHouse();
@@ -217,7 +234,7 @@ export class Deletion {
     const { coordinator, collector } = this.#parts;
     const trimmed = this.#retention.trimRuns().then(() => coordinator.expire());
     await trimmed.catch(this.#housekeeping.failed);
-    // Garbage is deleted even if the trims failed. On a full disk, only that makes room to record the trims.
+    // Garbage is deleted even if the trims failed. On a full disk, only deleting it makes room to record the trims.
     while (over?.aborted !== true) if ((await collector.collect(atOnce, hurried)) < atOnce) break;
     await trimmed;
     await this.#sweep();
@@ -250,8 +267,9 @@ export class Deletion {
     return consumers.repair(occasion, {
       failed: this.#expiry.failed,
       edit: async (change) => {
-        // A standby is a store that has not taken over its replica yet. A repair would make it take over, so the
-        // repair waits for the user's first change.
+        // Several stores may be open with the same replica, but only one writes to it. Any other is a *standby*, whose
+        // first change takes the replica over and stops the store that had it. A repair is such a change, so a standby
+        // puts it off until its user has made one.
         if (replica?.isStandby !== true) await change();
         else void new Promise<void>((resolve) => replica.gate.whenOpened(resolve)).then(change);
       },

@@ -37,7 +37,7 @@ async function expiredObjects(source: RecordSource, now: number): Promise<Set<st
       try {
         for await (const { objectKey } of expiredPrefixes(source, streamId, now - life, now)) expired.add(objectKey);
       } catch {
-        // The caller's verification reports an unreadable segment, so this count skips the stream.
+        // The caller, `store.verify()`, reports unreadable segments itself, so this count just skips the stream.
       }
     }
   }

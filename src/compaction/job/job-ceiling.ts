@@ -28,8 +28,8 @@ export class JobCeiling {
   }
 
   /**
-   * Notes a failed step. If it outlasted its reservations, later steps are limited to what it read in half of a
-   * reservation's time.
+   * Notes a failed step. If it outlasted its reservations, later steps are limited to the bytes that it would process,
+   * at its speed, in half of a reservation's time.
    */
   failed(inputBytes: number, duration: number, error: unknown): void {
     // After an outage or a suspension of the process, the duration says nothing about the speed. A limit derived from a

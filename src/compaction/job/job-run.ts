@@ -36,12 +36,19 @@ export interface JobEnvironment {
   /** The name of the lease's holder, for people who inspect the jobs of a store. */
   readonly worker: string;
   /**
-   * The directory for a temporary file of the keys that do not fit in memory. Default the system's temporary directory.
+   * The directory for the temporary file in which key compaction keeps the record keys that do not fit in memory.
+   * Default the system's temporary directory.
    */
   readonly spillDirectory?: string | undefined;
-  /** The dead entries to remove, if the job prunes the index of a feed. Default none. */
+  /**
+   * For a job on the index of a feed: the entries to drop, because the records that they point at are gone. Default
+   * none.
+   */
   readonly deadEntries?: DeadEntries | undefined;
-  /** Whether the job runs in the background, and so may wait for the jobs of other stores. */
+  /**
+   * Whether the job may wait before it starts, if the jobs of all stores in the process share a limited amount of
+   * memory. Only background jobs may.
+   */
   readonly mayWait?: boolean;
   /** Aborts the job. */
   readonly signal: AbortSignal;
@@ -69,7 +76,7 @@ export interface JobReport {
 /** How often a commit is attempted while the coordinator cannot be reached. */
 const COMMIT_ATTEMPTS = 8;
 const COMMIT_PAUSE = 200;
-/** The work of saving one stream's date markers, and of one call to the coordinator, apart from their runs. */
+/** The work of `DateMarkers.save` for one stream, and of one call to the coordinator. Each run involved adds to it. */
 const SAVE_WORK = 40;
 const CALL_WORK = 8;
 
@@ -151,7 +158,7 @@ class JobRun {
 
   /**
    * Whether an input has become garbage during the job. A deletion deadline or a full disk can have it deleted at once,
-   * so its absence is not corruption.
+   * so a missing input does not prove corruption.
    */
   async #hasDeadInput(): Promise<boolean> {
     const keys = this.#job.inputs.map(({ key }) => key);
@@ -161,8 +168,9 @@ class JobRun {
 
   async #saveDates(): Promise<void> {
     const { coordinator, clock, settings, signal } = this.#environment;
-    // This takes the earlier of the local time and the coordinator's time at the lease, as retention does when it
-    // judges expiry.
+    // Retention measures the age of records with implausible timestamps from their object's commit, which this job
+    // renews. So the old commit times are saved first, as *date markers*. Timestamps are judged as retention judges
+    // them: against the earlier of the local time and the coordinator's, here its time when the lease began.
     const now = Math.min(clock.now(), this.#job.leaseUntil - settings.lease);
     const markers = new DateMarkers(coordinator);
     await sideBySide(await inSlices(undatedRunsOf(this.#job, now), this.#slicer), async (undated) => {
@@ -196,9 +204,9 @@ class JobRun {
   }
 
   /**
-   * Fetches the runs whose tracking is still needed, for each stream whose input runs hold tracking or begin below the
-   * log start. This happens after the lease began. From then on input runs can only stop being needed, so the answer
-   * stays safe.
+   * Fetches the runs with *needed* tracking, which is a stream's newest snapshot and the deltas after it. It does so
+   * for each stream whose input runs hold tracking or begin below the log start. If a new snapshot makes the answer
+   * outdated, the job only copies more tracking than it has to.
    */
   async #neededTracking(): Promise<Map<number, readonly FoundRun[]>> {
     const { coordinator } = this.#environment;
@@ -225,8 +233,8 @@ class JobRun {
 
   async #now(): Promise<number> {
     const { coordinator, settings } = this.#environment;
-    // For inline objects, the time is derived from the lease. They are merged several times a second, which is too
-    // often for another query to the coordinator.
+    // Inline objects are merged several times a second, which is too often to ask the coordinator for its time. Their
+    // jobs use the coordinator's time when the lease began.
     return this.#plan.inputKeys.some(isInlineKey)
       ? this.#job.leaseUntil - settings.lease
       : coordinator.coordinatorTime();
@@ -287,8 +295,8 @@ class JobRun {
 
   /**
    * Renews the lease until the job has ended. A failed renewal is retried at the next heartbeat. The job is cancelled
-   * if a renewal is refused, or if none has succeeded for the length of the lease. That is measured by this thread's
-   * clock, from before the request, which is stricter than the coordinator's measure.
+   * if a renewal is refused, or if none has succeeded for the length of the lease. That length is measured from before
+   * the last successful request was sent, so the job gives up no later than the coordinator ends the lease.
    */
   async #keepAlive(): Promise<void> {
     const { coordinator, settings, clock, sleep } = this.#environment;
@@ -339,8 +347,9 @@ class JobRun {
 }
 
 /**
- * Returns the `tombstoneRetention` of each stream that sets its own. It returns none while that of the store is
- * `Infinity`, by which the driver signals that the clock is not trusted.
+ * Returns the `tombstoneRetention`, which is how long key compaction keeps a tombstone, of each stream that sets its
+ * own. After a jump of the clock, the driver sets the store's value to `Infinity` so that no tombstone expires. The
+ * streams' values must not override that, so none are returned then.
  */
 function ownRetentions({ streams }: Job, { tombstoneRetention }: CompactionSettings): Map<number, number> {
   const retentions = new Map<number, number>();

@@ -41,8 +41,9 @@ interface Group {
 }
 
 /**
- * `needed` lists, by stream, the oldest run whose tracking is still needed, and all such runs in the inputs. `commits`
- * has the commit times of the inputs with timestamps from before 1973, from which their `minLag` counts.
+ * A stream's *needed* tracking is its newest snapshot and the deltas after it. `needed` lists, by stream, the oldest
+ * run with such tracking, and all such runs in the inputs. `commits` has the commit times of the inputs with timestamps
+ * from before 1973. Those tell no age, so such records become ripe `minLag` after the commit instead.
  */
 export function* planLayout(
   job: Job,
@@ -111,8 +112,10 @@ function* parentsByStream(
 }
 
 /**
- * Holds back the stream's first unripe run, and all uncompacted runs after it, from key compaction. Each gets a
- * `period`, the end of the time span that its timestamps fall into, and only runs of one period are joined.
+ * Holds back the stream's first unripe run, and all uncompacted runs after it, from key compaction. Time is divided
+ * into spans of equal length, and each such run gets as its `period` the end of the span of its newest timestamp. Only
+ * runs of one period are joined. Otherwise merges could keep adding young records to a run, which would never become
+ * ripe.
  */
 function holdBack(
   job: Job,
@@ -151,24 +154,28 @@ function classify(
   const { removesRuns = false, compacted = false, separatesIdle = false, spills = true, sweptTo } = needsOf(job);
   const cleanBytes = parents.reduce((sum, parent) => sum + (isCompacted(parent) ? parent.run.byteLength : 0), 0);
   const isDue = cleanBytes > 0 && bytes - cleanBytes >= bytes * settings.dirtyRatio;
-  // Key compaction of a stream with `retention.maxBytes` is never put off, however much of other streams it copies. So
-  // such a stream is kept apart from them.
+  // Planners may put off the key compaction of a stream if it would copy too much of the other streams in the same
+  // objects. They never do so for a stream with `retention.maxBytes`. So such a stream goes into the class `busy`, and
+  // its next key compaction does not copy the others.
   const isBusy = isDue && job.kind === 'keyCompaction' && config.retention.maxBytes !== undefined;
   const apart = separatesIdle && cleanBytes === bytes ? 'idle' : isBusy ? 'busy' : undefined;
   const ownClass = config.cleanup === 'compact' ? keyedClass(byRules, streamId, bytes, apart) : byRules;
   const className = removesRuns && bytes >= largeRunBytes(settings) ? largeClass(ownClass) : ownClass;
   const records = parents.reduce((sum, { run }) => sum + run.records, 0);
-  // Keys are compared only within the limit on records. A sweep and a job on one compacted object are exempt, because
-  // they exceed it only if a single object does.
+  // Each record whose key is compared takes memory, so a stream with more than `keyedRecords` records in the job is
+  // only copied. A sweep and a job on one compacted object are exempt. They exceed that limit only if a single object
+  // does, so no smaller job could do their work.
   const fits = records <= JOB_LIMITS.keyedRecords || sweptTo !== undefined || (compacted && job.inputs.length === 1);
   const keyed = config.cleanup === 'compact' && fits;
   const compacts = keyed && job.kind === 'keyCompaction';
-  // The age of a tombstone counts from its object's commit, and every job renews that time. So every kind of job must
-  // write the old time into the tombstones' frames, and drop those that have expired.
+  // A tombstone in a compacted object expires a set time after that object's commit, but the output gets a new commit
+  // time. So every kind of job must write the old time into the tombstones' frames, and drop the tombstones that have
+  // expired.
   const dates = keyed && parents.some(keepsTombstones);
-  // Under `maxLag`, a job drops replaced records among new runs only if it also has the stream's beginning. Otherwise
-  // the runs would stay uncompacted and lose their oldest timestamp, from which `maxLag` counts. Sweeps are exempt, and
-  // so are jobs on a full disk, which need the space.
+  // `maxLag` makes key compaction due once the stream's oldest new record is that old. New runs become compacted only
+  // in a job that has all runs from the log start up to them. Any other job could drop the oldest new record as
+  // replaced, and so put off the due time. So under `maxLag`, such a job drops no new records, unless it is a sweep or
+  // has to free space on a full disk (`spills` is false).
   const thins = config.keyCompaction?.maxLag === undefined || sweptTo !== undefined || !spills;
   let beginning = Math.max(firstOffset, sweptTo ?? 0);
   for (const parent of parents) {
@@ -183,8 +190,8 @@ function classify(
     parent.className = isCompacted(parent) || complete ? compactedClass(className) : className;
     if (takesPart || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
   }
-  // If all parents are packed, the output stays packed even in a job that does not pack, because that costs almost
-  // nothing.
+  // If all parents are packed, the output stays packed even in a job that does not pack, because packed chunks are
+  // mostly copied as they are, which costs almost nothing.
   const packs = needsOf(job).packs === true || parents.every(({ isPacked }) => isPacked);
   const compression = packs && config.compression === 'zstd' ? 'zstd' : unpackedForm({ name, config });
   return { streamId, compression, isHidden: isHiddenName(name), firstOffset, parents };
@@ -200,7 +207,10 @@ function ordered(parents: Mutable<PlacedParent>[], { stretches }: JobStream): Mu
   );
 }
 
-/** Orders a stream's runs. A run without offsets has the same first offset as the run after it, and must come first. */
+/**
+ * Orders a stream's runs. A run that holds only tracking covers no offsets. It has the same first offset as the run
+ * after it, and must come first.
+ */
 function inStreamOrder(left: FoundRun, right: FoundRun): number {
   const byOffset = left.firstOffset - right.firstOffset || left.nextOffset - right.nextOffset;
   if (byOffset !== 0) return byOffset;
@@ -232,8 +242,8 @@ function groupsOf(stream: StreamParents, assigner: OutputAssigner, join: boolean
 
 /**
  * Lays out the run that joins `group`, or returns `undefined` if none of its records and tracking is needed. `oldest`
- * is the stream's first run with needed tracking, and `names` has the `runName` of each such run. Most streams have
- * none, which saves computing any names.
+ * is the stream's first run with needed tracking, and `names` has the `runName` of each such run. Both are `undefined`
+ * for most streams, so that no `runName` has to be computed for their runs.
  */
 function layOutRun(
   { streamId, compression, firstOffset: logStart }: StreamParents,
@@ -243,14 +253,15 @@ function layOutRun(
 ): LayoutRun | undefined {
   const first = (group[0] as PlacedParent).run;
   const end = (group.at(-1) as PlacedParent).run.endOffset;
-  // Only the runs with needed tracking are copied into new objects, because a job may have tens of thousands of runs.
+  // A job may have tens of thousands of runs, so only those that need the flag `tracking` get a new JavaScript object.
   const parents = group.map(({ run }): LayoutParent => {
     return names?.has(runName(run)) === true ? { tracking: true, ...run } : run;
   });
   const oldestName = oldest && runName(oldest);
   const snapshot = oldestName !== undefined && group.some(({ run }) => runName(run) === oldestName);
-  // The output normally starts at the log start. But if an earlier run is kept for its tracking, the stream's runs must
-  // follow it without a gap, so the output keeps covering the trimmed offsets.
+  // The output run normally leaves out the offsets below the log start. But an earlier, trimmed run may be kept because
+  // its tracking is needed. The coordinator allows no gap between a stream's runs, so the output run must then still
+  // cover the trimmed offsets.
   const inFront = oldest === undefined || snapshot || oldest.firstOffset > first.firstOffset;
   const visibleFrom = Math.max(first.firstOffset, Math.min(logStart, end));
   const firstOffset = inFront ? visibleFrom : first.firstOffset;
@@ -261,14 +272,17 @@ function layOutRun(
 }
 
 /**
- * Returns the generation that a parent's data has after the job, if no tombstone is left in it. Any job raises flushed
- * data above the first generation, except a merge of inline objects, whose output one flush could have written.
+ * Returns the generation that a parent's data has after the job. Besides the number of merges, a generation says
+ * whether an object is compacted and holds tombstones, and this assumes that the job leaves none. Any job raises
+ * flushed data above the first generation, except a merge of inline objects, whose output is small enough to count as a
+ * flush.
  */
 function generationOf(job: Job, parent: PlacedParent): Generation {
   const { run, keys, keyState, isPacked } = parent;
   if (isInlineKey(run.objectKey)) return { merges: 0, keyState: 'uncompacted', isPacked };
-  // A job for expired tombstones marks its output free of them even for a stream that is no longer keyed, whose
-  // tombstones stay. Otherwise the output would be due again and again.
+  // Planners rewrite a compacted object that is marked as holding tombstones, to drop the expired ones. Such a job
+  // clears the mark even if the stream is no longer keyed, and so keeps its tombstones. Otherwise the planners would
+  // rewrite the output again and again.
   const isExpiry = needsOf(job).compacted === true && job.inputs.length === 1 && isCompacted(parent);
   if (job.kind === 'keyCompaction' && (keys === 'complete' || isExpiry))
     return { merges: 0, keyState: 'tombstoneFree', isPacked };

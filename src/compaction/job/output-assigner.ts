@@ -6,8 +6,9 @@ import { outputsFor } from '../common/sizes.ts';
 import { bucketOf, undivided } from '../common/stream-class.ts';
 
 /**
- * Each class keeps an output open while the job goes through the streams, which takes memory. So if a job has more
- * classes than this, classes that expire in adjacent intervals share outputs.
+ * Each class keeps an output open while the job goes through the streams, which takes memory. Streams whose records
+ * expire have one class for each interval of time in which they do. If a job has more classes than this, those of
+ * adjacent intervals share outputs.
  */
 export const CLASSES_MAX = 8;
 
@@ -21,7 +22,7 @@ export class OutputAssigner {
   readonly #maxBytes: number;
   /**
    * The current output of each class, in two maps: for the streams that are not packed, and for those that are. They
-   * must not share outputs, because the flag of packing applies to a whole object.
+   * must not share outputs, because the coordinator records only for a whole object whether it is packed.
    */
   readonly #sides: readonly Map<string, ClassOutputs>[];
   readonly #packs: boolean;
@@ -64,8 +65,9 @@ export class OutputAssigner {
   }
 
   /**
-   * Returns 1 for a stream that goes into packed outputs, or else 0. Hidden streams will never need packing, so they
-   * may join the packed outputs instead of causing unpacked ones.
+   * Returns 1 for a stream that goes into packed outputs, or else 0. Hidden streams are never packed, and an object
+   * counts as packed in spite of them. So in a job that packs they go into the packed outputs, which saves outputs just
+   * for them.
    */
   #sideOf({ compression, isHidden }: StreamParents): number {
     return Number(compression === 'zstd' || (this.#packs && isHidden === true));
@@ -89,8 +91,9 @@ export function combineClasses(bytes: ReadonlyMap<string, number>, most: number 
     if (bucketOf(name) === undefined) groups.push([name]);
     else buckets.push({ names: [name], bytes: size });
   }
-  // The subdivisions of keyed streams are not counted. They would force more classes of expiring data together, whose
-  // objects could then not be deleted when the earlier data expires.
+  // Keyed streams have many classes, by size and by config. Those that differ only in the suffix that `undivided`
+  // removes count as one here. Counting each would force more classes of expiring data to share objects, which could
+  // then not be deleted when the earlier of that data expires.
   const shared = new Set(groups.flat().map(undivided)).size;
   while (buckets.length > 1 && shared + buckets.length > most) {
     let smallest = 0;

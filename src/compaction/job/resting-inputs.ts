@@ -43,8 +43,8 @@ export class RestingInputs {
   }
 
   /**
-   * Whether the coordinator has refused a commit with one of these inputs. The job may have joined two runs although
-   * another object has a run between them, so the next attempt joins none.
+   * Whether the coordinator has refused a commit with one of these inputs. One cause is that the job joined two runs
+   * between which another object has a run with only tracking. So the next attempt joins no runs.
    */
   hadConflict({ inputKeys }: JobPlan): boolean {
     return inputKeys.some((key) => this.#conflicts.has(key));

@@ -7,9 +7,11 @@
  * overlap.
  *
  * Rejected designs:
- * - A higher limit for whole jobs is not enough: one merge of 64,000 runs already exhausts a heap of 128 MiB.
- * - Splitting only the outputs by stream needs no new manifest event. But one flushed segment can hold half a million
- *   runs, which would still be leased and committed at once.
+ * - Running each job as a single step takes too much memory: one merge of 64,000 runs already exhausts a heap of
+ *   128 MiB.
+ * - Taking inputs whole, and dividing only the outputs by stream, would spare the manifest from recording that a step
+ *   replaced part of an object. But one flushed segment can hold half a million runs, which would still be leased and
+ *   committed at once.
  */
 import type { Sliced } from '../../base/slices.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
@@ -28,7 +30,7 @@ export interface StepLimits extends JobLimits {
   readonly doubledBytes?: number;
 }
 
-/** A merge may always take this many inputs that span the same stream, however little disk space is free. */
+/** `layersOf` lets this many inputs overlap in their ranges of streams even if that exceeds `doubledBytes`. */
 const DEPTH_MIN = 4;
 
 /** The stream, first offset and size of each live run of an input, kept outside the heap. */
@@ -99,8 +101,8 @@ class Step {
 }
 
 /**
- * A step may have twice `streamInputs` inputs: that many whose streams end within its range, and as many whose streams
- * begin there.
+ * `streamInputs` limits how many inputs may overlap at one stream. A step covers a range of streams, so it may have
+ * twice as many inputs: that many whose streams end within its range, and as many whose streams begin there.
  */
 function fits(runs: number, bytes: number, inputs: number, limits: StepLimits): boolean {
   return runs <= limits.stepRuns && bytes <= limits.maxBytes && inputs <= 2 * limits.streamInputs;
@@ -113,8 +115,8 @@ export function fitsOneStep(inputs: readonly ObjectFacts[], limits: StepLimits):
 /** Returns steps that together take every run of the inputs exactly once. */
 export function* splitIntoSteps(plan: JobPlan, inputs: readonly InputRuns[], limits: StepLimits): Sliced<JobPlan[]> {
   const isKeyed = plan.kind === 'keyCompaction';
-  // Key compaction does not divide a stream between steps for its runs or bytes, because keys are compared only within
-  // a step. Its planner has already limited how much of each stream the job takes.
+  // In key compaction, the limits on runs and bytes do not divide a stream between steps, because keys are compared
+  // only within a step. Its planner has already limited how much of each stream the job takes.
   const ofOneStream = isKeyed ? { ...limits, stepRuns: Infinity, maxBytes: Infinity } : limits;
   const steps: JobPlan[] = [];
   let step = new Step();
@@ -134,8 +136,8 @@ export function* splitIntoSteps(plan: JobPlan, inputs: readonly InputRuns[], lim
       if (add(entries, limits)) continue;
       entries.sort((left, right) => firstOffsetOf(left) - firstOffsetOf(right));
       for (let index = 0; index < entries.length; index += 1) {
-        // Two inputs whose runs of this stream alternate must share a step. Otherwise the job would join none of those
-        // runs, and would be planned again.
+        // Two inputs whose runs of this stream alternate must share a step. Only consecutive runs in one step can be
+        // joined, so the job would otherwise leave as many runs as before, and the planners would choose it again.
         const pair = entries.slice(index, index + 2);
         if (alternate(pair) && (add(pair, ofOneStream) || add(pair, { ...ofOneStream, stepRuns: Infinity })))
           index += 1;
@@ -158,8 +160,9 @@ function firstOffsetOf({ source, from }: StreamEntries<InputRuns>): number {
 }
 
 /**
- * Divides the inputs, in order, into groups that are merged one after another. Within a group, the inputs that span any
- * one stream stay within the limits. Otherwise each step would read a few runs from each of thousands of objects, and
+ * Divides the inputs, in order, into groups that are merged one after another. An input *spans* the streams from its
+ * lowest stream id to its highest. Within a group, the inputs that span any one stream number at most `streamInputs`,
+ * and hold at most `doubledBytes`. Otherwise each step would read a few runs from each of thousands of objects, and
  * none of those could be deleted before the job ends.
  */
 function* layersOf(all: readonly InputRuns[], limits: StepLimits): Sliced<InputRuns[][]> {

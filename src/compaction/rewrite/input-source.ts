@@ -33,9 +33,10 @@ export class BufferAccount {
 const PIECE_PAGES_BYTES: number = 3 * PAGE_BYTES;
 
 /**
- * The memory for the windows of all inputs of a job. It hands out buffers, called pieces, and limits how many windows
- * may be read ahead. All inputs with several windows take pieces of the same size. Pieces of mixed sizes would fragment
- * this memory, and windows would then have to be allocated outside of it.
+ * The memory for the windows of all inputs of a job. It hands out buffers, called *pieces*, and limits how many windows
+ * may be *read ahead*, which means requested while their input's current window is still in use. All inputs with
+ * several windows take pieces of the same size. Pieces of mixed sizes would fragment this memory, and windows would
+ * then have to be allocated outside of it.
  */
 export class WindowMemory extends PageArena {
   readonly #pieceBytes: number;
@@ -56,7 +57,8 @@ export class WindowMemory extends PageArena {
   }
 
   /**
-   * A piece that had to be allocated outside of the shared memory is freed at once, because no read uses it any more.
+   * If this memory had no room for a piece, the piece was allocated separately. It is then freed at once instead of
+   * waiting for garbage collection, which is safe because no read uses it any more.
    */
   override giveBack(piece: Uint8Array): void {
     if (!isInPages(piece)) releaseMemory(piece);
@@ -218,8 +220,8 @@ export class InputSource implements SegmentSource {
   }
 
   /**
-   * Requests a window. It reads whole pages into page-aligned memory, which an object store needs to bypass the page
-   * cache.
+   * Requests a window. It reads whole pages into page-aligned memory, so that an object store in a directory can use
+   * direct I/O.
    */
   #send(index: number, { position, length }: ByteRange, ahead: boolean): void {
     const { read, account, size, plan } = this.#options;

@@ -1,6 +1,7 @@
 /**
- * Plans the *windows* of a job's inputs: the ranges of bytes that the executor reads with one request each. Pure. Jobs
- * in a directory always read this way, while jobs on S3 usually stream their inputs (`job-memory.ts`).
+ * Plans the *windows* of a job's inputs: the ranges of bytes that the executor reads with one request each. Pure.
+ * Objects in a directory are always read this way. On S3, an input is usually read with a single request instead, as
+ * `job-memory.ts` decides.
  *
  * Large reads are faster, so windows are as large as the job's memory allows, and small inputs are read whole. A window
  * ends where a run ends, so no run spans two windows.
@@ -10,7 +11,9 @@ import type { LayoutOutputs } from './layout.ts';
 
 /** A gap of dead bytes up to this size is cheaper to read than to skip. */
 const GAP_BYTES: number = 64 * KIB;
-/** The number of windows that may be read ahead, for each window that is in use. */
+/**
+ * An input's next window may be *read ahead* while its current one is in use. This share of inputs can do so at once.
+ */
 const AHEAD_SHARE = 1 / 4;
 
 export interface ByteRange {
@@ -74,7 +77,8 @@ export function planWindows(inputs: readonly WindowedInput[], budget: number): W
 
 function planInput({ bytes, live }: WindowedInput, windowBytes: number, firstBytes: number): InputPlan {
   const liveBytes = live.reduce((sum, { length }) => sum + length, 0);
-  // A mostly dead object is not read whole, because reading dead bytes takes time and counts against `bytesPerSecond`.
+  // A mostly dead object is not read whole, because reading dead bytes takes time and counts against the job's limit on
+  // bytes read per second.
   const dense = bytes - liveBytes <= GAP_BYTES || liveBytes * 2 >= bytes;
   if (bytes <= windowBytes && dense) {
     return { windows: [{ position: 0, length: bytes }], windowBytes, whole: true };

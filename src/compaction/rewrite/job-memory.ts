@@ -3,21 +3,22 @@
  * executor follows the plan, and the simulation in `bench/sim` counts requests by it.
  *
  * An input is read in one of three ways: in *windows*, which are large ranges that hold many runs; *streamed*, with one
- * request for the whole input; or with requests for each run. Runs whose keys or tracking are needed are *read ahead*
- * once for those, and then again to be copied.
+ * request for the whole input; or with requests for each run. A run whose record keys or tracking the job needs is read
+ * twice: it is first *read ahead* for those, and later read again to be copied.
  *
  * In a directory, requests cost nothing, so inputs are read in windows and all outputs are written at once. S3 charges
- * for each request, above all for each uploaded part, and an upload needs a buffer of at least 5 MiB. So there a job
- * writes a few outputs at a time, in *waves*, and buffers each output whole if it can. It streams the inputs again for
- * each wave, which is cheaper than uploading in small parts. For many small runs it may use windows there too, if
- * streaming does not fit or reading ahead would take a request for each run. `planJob` prices the possible plans, and
- * takes the cheapest that fits.
+ * for each request, above all for each PUT of a multipart upload, and an upload needs a buffer of at least 5 MiB. So
+ * there a job writes a few outputs at a time, in *waves*, and buffers each output whole if it can. It streams the
+ * inputs again for each wave, which is cheaper than uploading with many small PUTs. A job with many small runs may use
+ * windows on S3 too, if streaming needs too much memory or too many connections, or if reading ahead would take a
+ * request for each run. `planJob` prices the possible plans, and takes the cheapest that fits.
  *
  * Rejected designs:
- * - Keeping all outputs open, and reading the inputs in the small ranges that then fit, doubles the cost.
- * - A fixed rule, which fills each wave with whole outputs and reads in the first way that fits, costs the same in
- *   `npm run bench -- sim`. But where streams with tracking alternate between classes, it costs up to eleven times as
- *   much, and its code is hardly shorter.
+ * - Keeping all outputs open, and reading the inputs in the small ranges that then fit, doubles the cost on S3.
+ * - Instead of pricing plans, a fixed rule could fill each wave with as many fully buffered outputs as fit, and take
+ *   the first way of reading that fits. That costs the same in `npm run bench -- sim`. But if streams with tracking
+ *   alternate between classes in the order of their ids, it costs up to eleven times as much, and its code is hardly
+ *   shorter.
  */
 import { required } from '../../base/assert.ts';
 import { PAGE_BYTES } from '../../base/bytes.ts';
@@ -46,8 +47,8 @@ const STREAM_BYTES: number = 3 * STREAM_READ_BYTES;
 const USUAL_STREAMS = 16;
 const MORE_STREAM_BYTES: number = 2 * STREAM_READ_BYTES;
 /**
- * The two buffers of the segment writer for each open output. `HELD_OUTPUT_BYTES` applies instead if the object store's
- * writer buffers the data itself, as on S3.
+ * The memory of each open output, which is the two buffers of its segment writer. `HELD_OUTPUT_BYTES` applies instead
+ * if the object store's writer buffers the data itself, as on S3.
  */
 const OUTPUT_BYTES: number = 2 * MIB;
 const HELD_OUTPUT_BYTES: number = 256 * KIB;
@@ -59,14 +60,14 @@ export const AHEAD_READ_BYTES: number = MIB;
  */
 const REST_BYTES: number = 24 * MIB;
 /**
- * The additional memory for each input run, on the store's thread and the job's together, which was measured too. It is
- * taken from the windows. That does little harm, because many runs are small runs, so even a smaller window holds
- * thousands of them.
+ * The additional memory for each input run, on the store's thread and the job's together, which was measured too. The
+ * windows get that much less. That does little harm: a job with many runs has small ones, so even a smaller window
+ * holds thousands of them.
  */
 const RUN_BYTES = 384;
 /**
- * A job with less memory than this uses the smaller index of keys, and reads large runs in smaller requests. Only a
- * memory budget gives a job so little.
+ * A job with less memory than this compares record keys in the smaller of two hash tables, and reads large runs in
+ * smaller requests. A job has so little only if the user has set a low limit on the store's total memory.
  */
 export const ROOMY_JOB_BYTES: number = 48 * MIB;
 const WINDOWS_BYTES_MIN: number = 4 * MIB;
@@ -77,8 +78,8 @@ const WINDOWS_BYTES_MIN: number = 4 * MIB;
 const HELD_WINDOWS_BYTES: number = 8 * MIB;
 const HELD_WINDOWS_RUNS_MIN = 1024;
 /**
- * The extra pages that each input needs for alignment: three for its current window, and three for the one that is read
- * ahead.
+ * Windows are read in whole pages of memory, which takes up to three extra pages each. An input may hold two windows:
+ * its current one and the next.
  */
 const WINDOW_PAGES_BYTES: number = 6 * PAGE_BYTES;
 /**
@@ -118,13 +119,16 @@ export interface Wave<Input> {
   readonly windows: WindowsPlan | undefined;
   /** The number of runs that are read ahead. It is counted only where requests cost money. */
   readonly aheadRuns: number;
-  /** The largest index of keys that there is memory for. */
+  /** The size of the hash table in which record keys are compared: the largest that there is memory for. */
   readonly keyIndex: KeyIndexLimits;
   /**
    * The bytes that the object store's writer may buffer for each output, or `undefined` if its writers do not buffer.
    */
   readonly writerBytes: readonly (number | undefined)[];
-  /** The expected size of each output. An output can be larger if its stream's compression has been turned off. */
+  /**
+   * The expected size of each output. An output can be larger if a stream's compression has been turned off since its
+   * inputs were written.
+   */
   readonly outputBytes: readonly number[];
 }
 
@@ -160,7 +164,7 @@ export function planJob<Input extends CommittedInput>(
   const readings: HeldPlan['reading'][] = stream === undefined ? ['runs'] : ['streams', 'runs'];
   if (countParents(layout.outputs) >= HELD_WINDOWS_RUNS_MIN) readings.push('windows');
   // Outputs that hold the same stream go into one wave, because the stream's keys are compared across all its runs.
-  // That takes little memory, since those outputs are written one after another.
+  // That takes little memory, because such outputs are mostly written one after another, and so are not open at once.
   const groups = groupsOf(layout, () => true);
   let best: Wave<Input>[] | undefined;
   let least = Infinity;
@@ -187,7 +191,8 @@ export function planJob<Input extends CommittedInput>(
 
 /**
  * Returns the plan that needs the least memory, with which a job runs rather than fail if no plan fits. Outputs share a
- * wave only if their keys are compared together, and writers get their minimum even beyond the limit.
+ * wave only if their keys are compared together, and each upload gets the smallest buffer that it works with, `least`,
+ * even if that exceeds `memoryBytes`.
  */
 function leastWaves<Input extends CommittedInput>(
   layout: LayoutOutputs,
@@ -232,8 +237,8 @@ function windowedWave<Input extends CommittedInput>(
 }
 
 /**
- * Returns the memory that is left for windows. `others` is what the keys and the input runs take. The job's largest
- * single chunk is not included in `memoryBytes`.
+ * Returns the memory that is left for windows. `others` is what the keys and the input runs take. Nothing is set aside
+ * for the job's largest chunk, by whose size it may exceed `memoryBytes`.
  */
 export function windowsBytesOf(memoryBytes: number, outputs: number, others: number): number {
   const taken = 2 * RUN_READ_BYTES + OUTPUT_BYTES * outputs + REST_BYTES + others;
@@ -298,7 +303,7 @@ function heldWave<Input extends CommittedInput>(
 
 /**
  * Returns, for each group, the bytes that each of its writers may buffer. Writers get room for a whole output as far as
- * the budget allows, starting with the smallest.
+ * the budget allows, starting with the smallest outputs.
  */
 function shareWriters(groups: readonly Group[], budget: number, least: number): number[] | undefined {
   const shares = groups.map(() => 0);
@@ -388,7 +393,8 @@ function groupsOf({ outputs }: LayoutOutputs, joined: (run: LayoutRun) => boolea
 /**
  * Estimates an output's size, assuming that all bytes and chunks of its parents are kept. It is usually smaller,
  * because jobs join chunks and drop dead records. It can be larger, because small chunks get the stream's current
- * compression, which may be none, and the oversized chunks of earlier releases are split.
+ * compression, which may be none, and very large chunks, which earlier releases wrote, are split into several, each
+ * with its own header.
  */
 function expectedBytes(runs: readonly LayoutRun[]): number {
   let bytes = 0;

@@ -26,9 +26,7 @@ export const KEY_INDEXES: readonly [KeyIndexLimits, KeyIndexLimits] = [
 ];
 const BYTES_PER_KEY = 28;
 
-/**
- * Returns the memory of an index: two slots of the table and the fields of an entry for each key, and the keys' bytes.
- */
+/** Returns the memory of an index: the keys' bytes, and `BYTES_PER_KEY` for each key in the table's other arrays. */
 export function keyIndexBytes({ keys, bytes }: KeyIndexLimits): number {
   return keys * BYTES_PER_KEY + bytes;
 }
@@ -98,8 +96,8 @@ export class KeyIndex {
 
   /**
    * Notes that the record `ordinal` has this key, and returns the ordinal of the key's previous record. It returns -1
-   * if there is none, or if the key belongs to another pass. It returns `undefined` if the key does not fit even though
-   * the pass covers only its hash.
+   * if there is none, or if the key belongs to another pass. It returns `undefined` if the table is full and its range
+   * has shrunk to a single hash, which takes a whole table of keys that collide.
    */
   put(key: Uint8Array, ordinal: number): number | undefined {
     const hash = this.#hash(key);

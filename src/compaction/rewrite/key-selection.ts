@@ -1,9 +1,12 @@
 /**
  * Decides which records of a stream key compaction keeps: the latest of each key, and every record without a key.
  *
- * One pass over the records puts their keys into an index. Keys that do not fit go to a temporary file, the *spill*,
- * and are read back from there. Without a spill, the records are read again for each range of hashes that fits the
- * index. A last pass drops the expired tombstones.
+ * One pass over the records puts their keys into an *index*, a hash table of fixed size. When it fills up, it keeps
+ * only the keys in a narrower range of hashes. The others go to a temporary file, the *spill*, and are read back from
+ * there. Without a spill, the records are read again for each range of hashes that fits the index. A last pass drops
+ * the expired tombstones.
+ *
+ * A key is *unplaced* if the index is full of keys with the very same hash, so that no narrower range can help.
  */
 import { assert } from '../../base/assert.ts';
 import { HASHES_END, type KeyIndex } from './key-index.ts';
@@ -17,8 +20,8 @@ export interface KeyedRecord {
   readonly isTombstone: boolean;
   readonly timestamp: number;
   /**
-   * A time by which an earlier job had dropped the older records of this key, or `Infinity` if none is known. A
-   * tombstone's retention counts from then.
+   * When an earlier job that dropped the older records of this key was committed, or `Infinity` if none is known. A
+   * tombstone expires `tombstoneRetention` after that.
    */
   readonly compactedAt: number;
 }
@@ -76,8 +79,8 @@ export class KeptRecords {
 export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions): Promise<KeptRecords> {
   const kept = new KeptRecords(options.records);
   const { tombstones, unplaced } = await dropReplaced(pass, kept, options).finally(() => options.spill?.close());
-  // A tombstone may go only once the older records of its key are gone. If any key found no room in the index, its
-  // older records remain, so all tombstones are kept.
+  // A tombstone may go only once the older records of its key are gone. If any key was unplaced, its older records
+  // remain, so all tombstones are kept.
   if (!tombstones || unplaced) return kept;
   await pass((record) => {
     if (!record.isTombstone || !kept.isKept(record.ordinal)) return;
@@ -90,8 +93,8 @@ export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions
 }
 
 /**
- * Whether a tombstone has been compacted for `tombstoneRetention`. It also stays while its own timestamp is that
- * recent, in case the clock was behind when it was compacted.
+ * Whether `tombstoneRetention` has passed since the tombstone's `compactedAt`. A tombstone whose own timestamp lies
+ * within the last `tombstoneRetention` has not expired, in case the clock was behind at `compactedAt`.
  */
 function hasExpired(
   { compactedAt, timestamp }: KeyedRecord,
@@ -110,7 +113,7 @@ async function dropReplaced(
   let tombstones = false;
   let unplaced = false;
   const replace = (before: number | undefined, ordinal: number): void => {
-    // A key that finds no room in the index keeps all its records, which wastes space but loses nothing.
+    // An unplaced key keeps all its records, which wastes space but loses nothing.
     if (before === undefined) unplaced = true;
     else if (before >= 0) kept.drop(before);
     assert(before === undefined || before < ordinal, 'records come in the order of offsets');

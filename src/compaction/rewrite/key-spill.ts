@@ -1,7 +1,8 @@
 /**
- * The *spill* is a temporary file for the keys that do not fit the index of key compaction. The keys are partitioned by
- * hash, and read back one partition at a time, so the inputs are read only once for their keys. The fallback reads the
- * inputs again for each range of hashes, in a time that grows with the square of the keys.
+ * The *spill* is a temporary file for the keys that do not fit the *index*, the hash table in which key compaction
+ * finds each key's latest record. The keys are partitioned by hash, and read back one partition at a time, so the
+ * inputs are read only once for their keys. Without a spill, the *fallback* is to read the inputs again for each range
+ * of hashes that fits the index, in a time that grows with the square of the number of keys.
  *
  * The file is unlinked before the first write, so no key outlives the process. An I/O error only closes the spill, and
  * the job goes on with the fallback.
@@ -24,8 +25,8 @@ const BLOCK = { checksum: 0, next: 8, used: 12, entries: 16 } as const;
 const ENTRY = { hash: 0, ordinal: 4, keyBytes: 8, held: 12 } as const;
 
 /**
- * Returns the memory that the spill needs for a stream with this many records: a quarter of the index's bytes for keys,
- * or none if the keys cannot overflow the index.
+ * Returns the memory that the spill needs for a stream with this many records: one block for each partition, which
+ * together take a quarter of `index.bytes`, or none if the keys cannot overflow the index.
  */
 export function keySpillBytes(index: KeyIndexLimits, records: number): number {
   return records * VERBATIM_BYTES_MAX > index.bytes ? PARTITIONS * blockBytesOf(index) : 0;

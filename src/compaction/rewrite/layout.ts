@@ -16,7 +16,7 @@ export interface LayoutParent extends RunReference {
   readonly nextOffset: number;
   /** The run's records from this offset on were truncated. */
   readonly endOffset: number;
-  /** Whether the run holds tracking that is still needed. Default false. */
+  /** Whether the run holds *needed* tracking: the stream's newest snapshot, or a delta after it. Default false. */
   readonly tracking?: boolean;
 }
 
@@ -28,10 +28,7 @@ export interface LayoutRun {
   readonly visibleFrom: number;
   /** How the run's chunks are compressed. It is `zstd` only if the output is to be packed. */
   readonly compression: ChunkForm;
-  /**
-   * Whether the parents hold all the tracking that the stream needs up to this run, so that it is written as one
-   * snapshot.
-   */
+  /** Whether the stream's needed tracking begins in these parents, so that theirs is written as one snapshot. */
   readonly snapshot: boolean;
   /**
    * Which records are kept. `all` compares no keys. `latest` drops each record that a later one in the job replaces.
@@ -44,7 +41,10 @@ export interface LayoutRun {
 }
 
 export interface LayoutOutput {
-  /** The output's generation, assuming that no tombstone is left in it. `jobOutput` corrects that before the commit. */
+  /**
+   * The output's generation, which also records whether it is compacted and holds tombstones. The layout assumes that
+   * none is left, and `jobOutput` corrects that before the commit.
+   */
   readonly generation: Generation;
   /** The runs, sorted by stream and offset. */
   readonly runs: readonly LayoutRun[];
@@ -58,7 +58,7 @@ export interface LayoutOutputs {
 export interface Layout extends LayoutOutputs {
   /** The input runs that go into no output, because they have no readable offset and no needed tracking. */
   readonly dropped: readonly RunReference[];
-  /** For a job on one stream, the offset up to which the stream is key-compacted without a gap after the job, or 0. */
+  /** For a job on one stream, the offset up to which all its records are compacted once the job commits, or 0. */
   readonly completeTo: number;
   /** For a job on one stream, the offset from which `minLag` holds its records back from key compaction. */
   readonly heldFrom: number | undefined;
@@ -87,11 +87,15 @@ export interface PlacedParent extends Generation {
   readonly run: FoundRun;
   readonly className: string;
   readonly keys: LayoutRun['keys'];
-  /** Only parents with the same number here may be joined. Between the others lies a run that is not in the job. */
+  /**
+   * Numbers the unbroken series of the stream's runs in the job. Between two such series lies a run that is not in the
+   * job, so only parents with the same number may be joined.
+   */
   readonly stretch: number;
   /**
-   * Set if `minLag` holds the run back from key compaction. It is the end of the time span that the run's timestamps
-   * fall into, and parents with different values are not joined.
+   * Set if `minLag` holds the run back from key compaction. Time is divided into spans of equal length, and this is the
+   * end of the span of the run's newest timestamp. Parents with different values are not joined, so that young records
+   * do not keep old ones from becoming ripe.
    */
   readonly period?: number;
 }
@@ -100,7 +104,7 @@ export interface PlacedParent extends Generation {
 export interface StreamParents {
   readonly streamId: number;
   readonly compression: ChunkForm;
-  /** Whether this is a hidden stream, whose compression never changes. Default false. */
+  /** Whether this is a hidden stream. Such a stream is never packed. Default false. */
   readonly isHidden?: boolean;
   /** The stream's log start. */
   readonly firstOffset: number;

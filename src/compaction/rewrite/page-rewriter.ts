@@ -1,5 +1,6 @@
 /**
- * Copies the index of a feed into one output run, and replaces its dead entries by gaps. Runs on a worker thread.
+ * Copies the index of a feed into one output run, and replaces its *dead* entries, whose records are gone, by gaps.
+ * Runs on a worker thread.
  *
  * An entry maps consecutive positions of the feed to records of one stream. A *page* is a record of the index that
  * holds many entries, and whose offset is its last position. A *gap* is an entry for positions whose records are gone.
@@ -30,13 +31,13 @@ export interface Verdicts {
   /** One bit for each entry, which is set if all of its positions are lost. */
   readonly lost: Uint8Array;
   /**
-   * For each dead entry that straddles its stream's log start, the number of its positions below the log start, which
-   * are lost.
+   * For each dead entry whose offsets lie on both sides of its stream's log start, the number of those below it. Only
+   * their positions are lost.
    */
   readonly partlyLost: Map<number, number>;
 }
 
-/** The verdicts for each input run, by its `runName`. */
+/** The verdicts for each input run, by its `runName`, which is made of its object's key and its position there. */
 export type DeadEntries = ReadonlyMap<string, Verdicts>;
 
 const FRAME_BYTES_MAX: number = alignUp(PAGE_FRAMING_BYTES + PAGE_ENTRIES_MAX * ENTRY_BYTES_MAX, PAGE_BYTES);

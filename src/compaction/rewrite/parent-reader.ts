@@ -2,8 +2,8 @@
  * Reads input runs chunk by chunk, verifies their checksums, and checks them against the coordinator's metadata.
  *
  * A job writes its outputs in one or more *waves*, each of which is a pass over the inputs. The wave's plan says how an
- * input is read: in *windows*, which are large ranges that hold many runs, or *streamed* with a single request. Any
- * other run is read with requests of its own.
+ * input is read: in *windows*, which are large ranges that hold many runs, or *streamed*, from front to back with a
+ * single request. A run that is in no window and no streamed input is read with requests of its own.
  */
 import { SpareMemory } from '../../base/spare-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';
@@ -112,8 +112,8 @@ export class ParentReader {
   async *chunks(parent: LayoutParent, streamId: number, ahead = false): AsyncGenerator<StoredChunk> {
     const { objectKey, byteOffset: position, byteLength: length, firstOffset, nextOffset } = parent;
     const { source, readBytes, isOwn } = this.#sourceOf(parent, ahead);
-    // The fields are listed one by one. V8 would make the object ten times as large with spread syntax, and there is
-    // one for each run.
+    // The fields are listed one by one. With spread syntax, V8 would make `range` ten times as large, and one is
+    // created for each run.
     const range: ChunkRange = {
       objectKey,
       position,

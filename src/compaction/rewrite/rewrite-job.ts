@@ -19,8 +19,8 @@ export interface RewriteJob {
   readonly objects: ObjectStoreDescriptor;
   readonly storeId: Uint8Array;
   /**
-   * The coordinator's time when the job began. The outputs store it as their time of creation, and tombstones expire by
-   * it.
+   * The coordinator's time when the job began. The outputs store it as their time of creation, and it counts as the
+   * present when the job decides which tombstones have expired.
    */
   readonly createdAt: number;
   readonly inputs: readonly RewriteInput[];
@@ -29,28 +29,35 @@ export interface RewriteJob {
   readonly layout: SerializedLayout;
   /** The reserved object key of each output, in the order of the layout. */
   readonly keys: readonly string[];
-  /** The dead entries to remove, if the job prunes the index of a feed. Default none. */
+  /**
+   * For a job on the index of a feed: the entries to drop, because the records that they point at are gone. Default
+   * none.
+   */
   readonly deadEntries?: DeadEntries | undefined;
   readonly tombstoneRetention: number;
-  /** By stream id, the `tombstoneRetention` of the streams that override the store's. */
+  /** By stream id, how long key compaction keeps tombstones, for the streams that override `tombstoneRetention`. */
   readonly streamRetentions?: ReadonlyMap<number, number>;
-  /** By key, the commit times of the inputs that keep tombstones. */
+  /** By object key, the commit times of the compacted inputs with tombstones, whose age counts from that time. */
   readonly compactedAt: ReadonlyMap<string, number>;
   /** The keys of the inputs that are packed. Default none. */
   readonly packedKeys?: ReadonlySet<string>;
   /** The limit on the bytes that the job reads per second. */
   readonly bytesPerSecond: number;
-  /** The memory that the job may use, which is `compaction.jobBytes`. */
+  /** The memory that the job may use, in bytes. */
   readonly memoryBytes: number;
-  /** Whether the job runs in the background, and so may wait for the jobs of other stores. Default false. */
+  /**
+   * Whether the job may wait before it starts, if the jobs of all stores in the process share a limited amount of
+   * memory. Only background jobs may. Default false.
+   */
   readonly mayWait?: boolean;
   /**
-   * The directory for a temporary file of the keys that do not fit in memory. Default the system's temporary directory.
+   * The directory for the temporary file in which key compaction keeps the record keys that do not fit in memory.
+   * Default the system's temporary directory.
    */
   readonly spillDirectory?: string | undefined;
   /**
-   * Whether that file may be written. It is false on a full disk, and the job then reads its inputs more often instead.
-   * Default true.
+   * Whether that file may be written. It is false on a full disk, and the job then reads a stream's records several
+   * times, and compares a share of the keys each time. Default true.
    */
   readonly spills?: boolean;
   /** Whether the outputs are only measured, and not stored. Default false. */

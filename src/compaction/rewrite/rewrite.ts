@@ -3,8 +3,8 @@
  * and writes each run to the output that the layout names. Runs on a worker thread.
  *
  * `job-memory.ts` divides the outputs into *waves*, each of which is written in one pass over the inputs. That keeps
- * the memory within the job's limit, whatever the job's size. It covers buffers for each input and each open output,
- * and the keys of one stream. Only the largest single chunk comes in addition.
+ * the memory within the job's limit, whatever the job's size. The limit covers buffers for each input and each open
+ * output, and the record keys of one stream. A job may exceed it by the size of its largest chunk.
  */
 import { tmpdir } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
@@ -38,11 +38,14 @@ export interface RewriteEnvironment {
   readonly random: Random;
   readonly sleep: Sleep;
   /**
-   * Provides the temporary file for the keys that do not fit in memory. Without it, the job reads its inputs more often
-   * instead.
+   * Provides the temporary file for the keys that do not fit in memory. Without it, the job reads a stream's records
+   * several times, and compares a share of the keys each time.
    */
   readonly fileSystem?: FileSystem;
-  /** Tests pass a smaller index of keys, so that it overflows with little data. */
+  /**
+   * Tests pass smaller limits for the hash table in which record keys are compared, so that it overflows with little
+   * data.
+   */
   readonly keyIndexLimits?: KeyIndexLimits;
   /** Tests pass a weak hash function, to force collisions. */
   readonly keyHash?: (key: Uint8Array) => number;
@@ -85,7 +88,10 @@ class Rewrite {
   readonly #open: Map<number, OutputProgress> = new Map();
   readonly #finished: WrittenOutput[] = [];
   readonly #expired: Map<number, number> = new Map();
-  /** The index of keys. It is created for the first stream whose keys are compared, and reused for the others. */
+  /**
+   * The hash table that finds the latest record of each key. It is created for the first stream whose keys are
+   * compared, and reused for the others.
+   */
   #keys: KeyIndex | undefined;
   readonly #counters: RewriteCounters = {
     readBytes: 0,
@@ -109,11 +115,12 @@ class Rewrite {
 
   async run(): Promise<RewriteResult> {
     const { inputs, memoryBytes, contents } = this.#job;
-    // Inline inputs arrive in the job's message, so the plan must not stream them from the object store.
+    // Inline inputs arrive in the job's message, so `planJob` is not told that the object store can stream objects.
     const store = contents === undefined ? this.#objects : { writerMemory: this.#objects.writerMemory };
     for (const wave of planJob(this.#layout, inputs, memoryBytes, store)) {
       this.#wave = wave;
-      // The index is dropped for a wave that compares no keys, because the plan gives its memory to the wave's writers.
+      // The hash table of keys is dropped for a wave that compares none, because `planJob` has given that memory to the
+      // buffers of the wave's outputs.
       if (wave.outputs.every((output) => this.#layoutOf(output).runs.every(({ keys }) => keys === 'all'))) {
         this.#keys = undefined;
       }

@@ -3,9 +3,10 @@
  * that loses records, or is large and has yet to be packed, is taken apart into frames, filtered, and built again. A
  * record's *ordinal* is its number among the stream's records whose keys the job compares.
  *
- * Small chunks are decompressed, joined and compressed as one, which finds the matches between them. Rejected designs:
- * - Reusing the LZ4 matches of the small chunks saves at most 4% of the CPU time of `npm run bench -- ageing`, and
- *   stores up to 2% more.
+ * Small chunks are decompressed, joined and compressed as one, so that bytes which repeat between them are compressed
+ * too. Rejected designs:
+ * - Reusing the LZ4 matches (back-references) of the small chunks, instead of searching anew, saves at most 4% of the
+ *   CPU time of `npm run bench -- ageing`, and stores up to 2% more.
  * - Joining without searching for matches, searching at fewer positions, and copying 16 KiB chunks without joining them
  *   are all faster, but permanently store 1 to 8% more. The last also quadruples the footer's entries.
  */
@@ -41,8 +42,8 @@ export interface Selection {
   readonly kept: KeptRecords;
   /**
    * The chunks that keep a tombstone of an earlier key compaction. The map goes from the ordinal of a chunk's first
-   * record to the commit time of its object. A tombstone's retention counts from that time, and the output will get a
-   * new one, so the old time must be written into the tombstone's frame as its *date*.
+   * record to the commit time of its object. A tombstone expires a set time after that commit, but the output will get
+   * a new commit time. So the old one must be written into the tombstone's frame, as the frame's *date*.
    */
   readonly datedChunks: ReadonlyMap<number, number>;
   /** Returns the ordinal of the parent's first record. */
@@ -70,7 +71,10 @@ interface ChunkShare {
   readonly awaitsPacking: boolean;
   /** A chunk with fewer uncompressed bytes than this is joined with its neighbours. */
   readonly passedBytesMin: number;
-  /** Whether the chunk's parent supplies all readable offsets of the output run, so that it is joined with no other. */
+  /**
+   * Whether the chunk's parent supplies all readable offsets of the output run, so that no other parent's chunks follow
+   * or precede it.
+   */
   readonly isAlone: boolean;
 }
 
@@ -103,8 +107,9 @@ export class RunRewriter {
       await this.#addTracking(writer, run, CHUNK_TYPE.trackingSnapshot, tracking, run.firstOffset);
     }
     chunker.begin(run.firstOffset, run.compression);
-    // Trimmed offsets that the run must cover get an empty chunk of their own. The footer then shows that they take no
-    // bytes, so planners do not count them as dead data.
+    // A run starts below the log start if it has to follow, without a gap, an older run that is kept for its tracking.
+    // Those trimmed offsets get an empty chunk of their own. The footer then shows that they take no bytes, so planners
+    // do not count them as dead data.
     if (run.firstOffset < run.visibleFrom && run.visibleFrom < run.nextOffset) {
       chunker.cover(run.visibleFrom);
       this.#counters.chunksWritten += await chunker.write();
@@ -255,8 +260,9 @@ export class RunRewriter {
       const offset = first + delta;
       return offset >= from && offset < to && (selection === undefined || selection.kept.isKept(ordinal + index));
     };
-    // A `lost` frame stands for offsets whose records a salvage could not read. If a trim or a truncation cuts through
-    // it, the whole frame is dropped. Its remaining offsets then have no records, which is what readers saw before.
+    // A `lost` frame holds no records. It stands for offsets that were unreadable when a damaged store was repaired. If
+    // a trim or a truncation cuts through it, the whole frame is dropped. Its remaining offsets then have no records,
+    // which is what readers saw before.
     const isCut = first < from || first + header.offsetSpan > to;
     if (header.kind === FRAME_KIND.lost && isCut) return undefined;
     const copy = this.#filter.filter(body, view, at, header, frameBase, keep, corruptIn(chunk));

@@ -1,6 +1,6 @@
 /**
  * The order in which a job writes its runs, and how many inputs and outputs that keeps open at once. Pure. The executor
- * and the plan of its memory both follow this order.
+ * follows this order, and `job-memory.ts` uses it to work out how much memory the job needs.
  */
 import { required } from '../../base/assert.ts';
 import type { LayoutOutput, LayoutRun } from './layout.ts';

@@ -1,6 +1,6 @@
 /**
- * Combines the tracking of a run's parents. The result is a snapshot if the parents hold all the tracking that the
- * stream needs up to this run, and a delta otherwise.
+ * Combines the tracking of a run's parents. A stream's *needed* tracking is its newest snapshot, if any, and the deltas
+ * after it. The result is a snapshot if the needed tracking begins in these parents, and a delta otherwise.
  */
 import { assert } from '../../base/assert.ts';
 import { decodeTracking, encodeTracking, type TrackingEntry } from '../../record/tracking-format.ts';
@@ -19,7 +19,7 @@ const ENTRIES_MAX = 65_536;
 
 /**
  * Reads the parents that hold needed tracking, and returns it encoded, or `undefined` if there is nothing to write.
- * Even an empty snapshot is written, because it keeps the tracking of older runs from applying again.
+ * Even an empty snapshot is written, because without it the store would load the outdated tracking of older runs.
  */
 export async function foldTracking(reader: ParentReader, run: LayoutRun): Promise<Uint8Array | undefined> {
   const state = new TrackingState();

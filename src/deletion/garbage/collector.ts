@@ -16,9 +16,12 @@ import type { ObjectStore } from '../../object/object-store.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 import { earlyGarbage, shortenedGrace } from './garbage-plan.ts';
 
-/** One step of deletion deletes at most this many objects. */
+/** The collector deletes objects in *batches* of at most this many. */
 export const DELETE_AT_ONCE = 1_000;
-/** A step skips about this many undeletable objects at most, because it has to fetch the keys of all that it skips. */
+/**
+ * Each batch skips the objects that earlier ones failed to delete, but has to fetch their keys from the coordinator. So
+ * after about this many, the next batch starts again with the oldest.
+ */
 const PASSED_MAX = 20_000;
 /** The allowance of an object store in a directory, while the disk has room. */
 export const ALLOWANCE_BYTES: number = 128 * MIB;
@@ -37,9 +40,15 @@ export interface CollectorCounters {
 export interface Restriction {
   /** Why the store may not be the owner. It is `undefined` for the owner. */
   readonly doubt: MillraceError | undefined;
-  /** Whether the store is the owner. This can be true despite a `doubt` that only postpones its deletions. */
+  /**
+   * Whether the store is the owner. This can be true despite a `doubt`: a store that was restored from its replica may
+   * own the location, but still deletes nothing before its user's first change or `compact()`.
+   */
   readonly isOwner: boolean;
-  /** Each object's key contains a number. The collector keeps the objects whose numbers are below this one. */
+  /**
+   * Each object's key contains a sequence number. The objects with numbers below this one are from before the store's
+   * own writes, and the collector keeps them. It is 0 without a `doubt`.
+   */
   readonly keptBelow: number;
   /** Checks the ownership again, and updates the fields above. */
   review(): Promise<void>;
@@ -49,10 +58,10 @@ export interface Restriction {
 export interface OwnershipStats {
   /**
    * False while it cannot prove that it owns their location: it then deletes only what it has written itself. Also
-   * false once it has stopped for another writer of its replica.
+   * false once another store has taken over its replica, which stops this one.
    */
   readonly isOwner: boolean;
-  /** Bytes of obsolete objects that stay for that reason, as of the latest round of housekeeping. */
+  /** Bytes of obsolete objects that stay because the store is not the owner, as of the latest round of housekeeping. */
   readonly keptBytes: number;
   /** Milliseconds past the most overdue deletion deadline of an obsolete object, whatever keeps it; 0 without one. */
   readonly deadlineOverdue: number;
@@ -81,9 +90,12 @@ export class Collector {
   #deadline = Infinity;
   #undeleted: MillraceError | undefined;
   #isFailing = false;
-  /** How many of the oldest due objects could not be deleted. The next step starts with the objects after them. */
+  /** How many of the oldest due objects could not be deleted. The next batch starts with the objects after them. */
   #passed = 0;
-  /** Counts the deadlines given to `heed`. If it changes during a query, the answer may lack the newest deadline. */
+  /**
+   * Counts the deadlines given to `heed`. If it changes while the coordinator is asked for the shortest deadline, the
+   * answer may lack the newest one.
+   */
   #heeded = 0;
   #isClosing = false;
   /** The number of callers of `hold`, such as backups, that have not released it. Nothing is deleted meanwhile. */
@@ -94,8 +106,8 @@ export class Collector {
   #prompted: Promise<void> | undefined;
 
   /**
-   * `allowanceBytes` returns the current allowance. If `grace` is given, it replaces the coordinator's grace period,
-   * and only deletion deadlines shorten it: the allowance does not.
+   * `allowanceBytes` returns the current allowance. If `grace` is given, it replaces the coordinator's grace period.
+   * Garbage is then deleted early only for deletion deadlines, and never because it exceeds the allowance.
    */
   constructor(
     coordinator: Coordinator,
@@ -152,7 +164,8 @@ export class Collector {
         .take(async () => {
           this.#prompted = undefined;
           while (await this.#hasExcess(this.#allowanceBytes())) {
-            // Any commit may call `prompt`, so a failure that persists is reported only by the rounds.
+            // Any commit may call `prompt`, which would report a lasting failure far too often. So only the rounds
+            // repeat the report.
             if ((await this.#delete(DELETE_AT_ONCE, false, this.#isFailing)) === 0) return;
           }
         })
@@ -172,8 +185,8 @@ export class Collector {
     if (this.#restriction?.doubt !== undefined) await this.#restriction.review();
     const deleted = await this.#deletions.take(async () => {
       const count = await this.#delete(atOnce, hurried);
-      // The metric of overdue garbage needs its own update if `hold` prevented the deletion, or if overdue objects may
-      // just have been deleted.
+      // `#delete` measures `#overdue` before it deletes, and not at all during a `hold`. So it is measured here during
+      // a `hold`, and if overdue objects may just have been deleted.
       if (this.#holders > 0 || (count > 0 && this.#overdue > 0)) await this.survey();
       return count;
     });
@@ -226,9 +239,9 @@ export class Collector {
     this.#undeleted = error;
     this.#isFailing = error !== undefined;
     if (error !== undefined && !isQuiet) this.onFailure(error);
-    // The witness is the garbage object with the strictest deadline. Its row in the coordinator may be the only thing
-    // that tells any process to shorten the grace period of the other garbage. So its deletion is not recorded until
-    // the other due garbage is gone.
+    // The *witness* is the garbage object with the strictest deadline, which shortens the grace period of all garbage.
+    // Its stream may be gone, so once the coordinator forgets the witness, no process may know of that deadline any
+    // more. So its deletion is not recorded until the other due garbage is gone.
     const witness = error === undefined && keys.length < atOnce ? 0 : this.#waiting?.strictest;
     const confirmed = witness ? gone.filter((key) => parseObjectKey(key)?.number !== witness) : gone;
     this.counters.deleted += confirmed.length;
@@ -263,8 +276,8 @@ export class Collector {
     const learn = (shortest: number): void =>
       this.#setDeadline(heeded === this.#heeded ? shortest : Math.min(shortest, this.#deadline));
     if (this.#grace !== undefined) {
-      // A long grace period protects backups and dumps of the database. Neither refers to an object that was never
-      // committed, so such objects get the default grace period.
+      // A long grace period keeps the objects that a backup or a dump of PostgreSQL refers to. Neither refers to an
+      // object that was never committed, so such objects get the default grace period.
       const usual = COORDINATOR_TIMES_DEFAULT.deleteGrace;
       const survey = await this.#coordinator.surveyGarbage(usual, this.#restriction?.keptBelow ?? 0);
       learn(Math.min(deadline, survey.timeLeft));
@@ -286,8 +299,8 @@ export class Collector {
   }
 
   /**
-   * Lists the garbage that this store may delete. Garbage that the restriction keeps is only counted, so that it
-   * neither makes the rounds more frequent nor uses up the allowance.
+   * Lists the garbage that this store may delete. Garbage that the restriction keeps is only counted, so that its
+   * deadlines do not make the rounds more frequent, and its bytes do not use up the allowance.
    */
   async #garbage(): Promise<{ now: number; garbage: ObjectDescription[] }> {
     const { now, objects } = await this.#coordinator.stats();

@@ -22,7 +22,7 @@ export interface GarbageLimits {
   readonly hurried: boolean;
 }
 
-/** Returns the objects to delete early, for a deadline or to get within the allowance, oldest first. */
+/** Returns the objects to delete early, for a deadline or to get within `allowanceBytes`, oldest first. */
 export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageLimits): GarbageObject[] {
   const { now, allowanceBytes, hurried } = limits;
   let waitingBytes = garbage.reduce((sum, { bytes }) => sum + bytes, 0);
@@ -31,7 +31,7 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
     const grace = Math.min(limits.deadline, timeLeft(object)) * DEADLINE_SHARE;
     const isDue = hurried ? grace < Infinity : now - object.stateAt >= grace;
     // An object with a `jobId` is still an input of a compaction job, which would fail without it. Only a deadline or
-    // an allowance of zero, as on a full disk, justifies that.
+    // an allowance of zero, as on a full disk, justifies deleting it early.
     const isExcess = allowanceBytes === 0 || (waitingBytes > allowanceBytes && object.jobId === undefined);
     if (!isDue && !isExcess) continue;
     early.push(object);
@@ -41,11 +41,13 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
 }
 
 /**
- * Returns the grace period that deletion deadlines leave, for a shared store or one with an explicit `deleteGrace`.
- * `deadline` is the shortest deadline of any stream, and `least` is the least `timeLeft` of any garbage.
+ * Returns the grace period, shortened as far as deletion deadlines require. It serves the stores whose garbage is never
+ * deleted early to save space: shared ones, and those whose user has set the grace period. `deadline` is the shortest
+ * deadline of any stream. `least` is the least time that any object had left until its deadline when it became garbage.
  *
- * The result applies to all garbage. Older objects may hold copies of the records that must be erased. And once one
- * object of a dump of the database is gone, keeping its other objects is useless.
+ * The result applies to all garbage, because older objects may hold copies of the records that must be erased. Little
+ * is lost by that: a long grace period keeps a dump of PostgreSQL restorable, and once one object that the dump refers
+ * to is gone, keeping the others is useless.
  */
 export function shortenedGrace(grace: Grace, deadline: number, least: number, hurried: boolean): number {
   if (deadline >= grace.leastDeadline && least >= grace.length + CLEANER_INTERVAL) return grace.length;

@@ -18,9 +18,9 @@ export interface OrphanOptions {
   /** Only report. Default false. */
   readonly dryRun?: boolean;
   /**
-   * An object counts as an orphan only if it was written this many milliseconds ago, which must be at least an hour. If
-   * the coordinator's metadata was restored from a backup, this must exceed the backup's age, because objects written
-   * after the backup look like orphans. Default 24 hours.
+   * An object counts as an orphan only if it was written at least this many milliseconds ago, which must be at least an
+   * hour. If the coordinator's metadata was restored from a backup, this must exceed the backup's age, because objects
+   * written after the backup look like orphans. Default 24 hours.
    */
   readonly minAge?: DurationInput;
 }
@@ -60,7 +60,10 @@ export interface OrphanSearch {
   readonly coordinator: ObjectCoordinator & StatusCoordinator;
   readonly objects: ObjectStore;
   readonly storeId: Uint8Array;
-  /** A clock that has run since the store opened, and ignores forward jumps of the wall clock. */
+  /**
+   * The time of day, ignoring any forward jump of the clock since the store opened. It is used to tell the age of
+   * temporary files and unfinished uploads, so that such a jump does not make a write in progress look abandoned.
+   */
   readonly time: SteadyTime;
   /** Recognises the objects that record which store owns the location. The search skips them. */
   readonly isOwnershipKey: (key: string) => boolean;

@@ -13,16 +13,16 @@ const SWEEP_REFUSALS = ['ERR_MILLRACE_UNSUPPORTED', 'ERR_MILLRACE_REFUSED', 'ERR
 
 /**
  * Whether the error says that the store cannot sweep, which is not a failure. Some servers cannot list unfinished
- * uploads. The permission to list them is optional, because S3 cannot limit it to a prefix. A store that does not own
- * the location of its objects may be refused too.
+ * uploads. Users need not grant the permission to list them, because S3 grants it only for a whole bucket, and not for
+ * the store's prefix. A store that does not own the location of its objects may be refused too.
  */
 export function isSweepRefused(error: unknown): error is MillraceError {
   return SWEEP_REFUSALS.some((code) => isMillraceError(error, code));
 }
 
 /**
- * An unfinished object that was last written before the returned time is abandoned. The earlier of two clocks decides,
- * so that a jump of one clock cannot make a write in progress look abandoned.
+ * An unfinished object that was last written before the returned time is abandoned. The earlier of the coordinator's
+ * time and this process's decides, so that a jump of one clock cannot make a write in progress look abandoned.
  */
 export function unfinishedBefore(coordinatorTime: number, time: SteadyTime): number {
   return Math.min(coordinatorTime, time.now()) - UNFINISHED_AGE;
@@ -31,7 +31,8 @@ export function unfinishedBefore(coordinatorTime: number, time: SteadyTime): num
 /**
  * Runs at open, and deletes the objects that the previous writer reserved and never committed. That process has ended,
  * and no reader ever saw them. With `sweeps`, its unfinished objects are deleted too, whatever their age. That applies
- * only to keys that the coordinator knows, because another store may be writing to the same location.
+ * only to unfinished objects whose keys the coordinator knows, because another store may be writing to the same
+ * location.
  */
 export async function removeUnfinished(coordinator: Coordinator, objects: ObjectStore, sweeps = false): Promise<void> {
   const isOwn = async (key: string): Promise<boolean> => (await coordinator.classifyKeys([key]))[0] !== 'unknown';

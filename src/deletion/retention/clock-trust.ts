@@ -6,8 +6,9 @@
  * clock to catch up. Otherwise it assumes that the clock was ahead and has been corrected, and sets the times in its
  * metadata back too. If the clock had in fact fallen behind, then once it is right again, objects look older than they
  * are by the difference. Garbage may then be deleted without its grace period, and if the difference exceeds
- * `compaction.maxAge`, every object is rewritten. Records that age from when they were stored, because their timestamps
- * are from before 1973 or from the future, also age by the difference.
+ * `compaction.maxAge`, the age at which compaction rewrites any object, all of them are rewritten. Records that age
+ * from when they were stored, because their timestamps are from before 1973 or from the future, also age by the
+ * difference.
  */
 import type { Clock } from '../../base/clock.ts';
 

@@ -18,7 +18,7 @@ import { BATCH_WORK, RUN_WORK, userBytesOf } from './size-trims.ts';
 
 /** How long replaced values may keep a compacted stream above its limit before the store warns. */
 const PATIENCE: number = 30 * 60_000;
-/** A count may use this much of the heap to remember the keys of records that are not compacted yet. */
+/** One read of a stream may use this much of the heap to remember the keys of records that are not compacted yet. */
 const KEY_BYTES_MAX: number = 16 * MIB;
 const KEY_OVERHEAD_BYTES = 56;
 /** A stream needs key compaction if replaced values make up more than this share of the bytes that were read. */
@@ -104,8 +104,8 @@ export class CompactedSizeTrims {
     });
     remember(trim?.offset ?? firstOffset);
     if (live.needsCompaction) this.#waiting.add(streamId);
-    // A stream with `minLag` does not ask for an early key compaction. It would be rewritten again each time that
-    // another of its runs became old enough to compact.
+    // `minLag` keeps records out of key compaction until they are that old. A stream that has it is not put into
+    // `overfull`, or it would be rewritten each time that another of its runs reached that age.
     if (live.needsCompaction && config.keyCompaction?.minLag === undefined) this.#overfull.add(streamId);
     return trim;
   }
@@ -131,8 +131,9 @@ export class CompactedSizeTrims {
     for (const { run, from } of runs.reverse()) {
       if (run.records > 0 && live.bytes < maxBytes) await this.#count(run, from, maxBytes, live);
     }
-    // If the live records are below the limit, only the oldest runs that hold nothing but replaced values may go. As in
-    // any stream, they go only while `maxBytes` remain, and the newest run stays.
+    // If the records that key compaction would leave are below the limit, only the oldest runs that hold nothing but
+    // replaced values may go. As in any stream, a run goes only if the later runs hold at least `maxBytes`, and the
+    // newest run stays.
     const end =
       live.bytes >= maxBytes ? Infinity : Math.min(await excessEnd(coordinator, streamId, maxBytes), newest.from);
     const offset = Math.min(live.oldestNeeded, end);
@@ -156,8 +157,8 @@ export class CompactedSizeTrims {
 /** Counts the bytes that key compaction would leave of a stream. The caller adds the records newest first. */
 export class LiveBytes {
   /**
-   * The size of the records that would be left. Tombstones do not count, because they are removed in time anyway, and
-   * must not push live keys out.
+   * The size of the records that would be left. Tombstones do not count, because they expire anyway, and must not cause
+   * a trim of the values of other keys.
    */
   bytes = 0;
   readBytes = 0;

@@ -6,18 +6,21 @@
  * own clock is before 1973, no timestamp counts as early.
  *
  * A rewrite gives a segment a new commit time, so compaction first saves the old time in the coordinator, as a *date
- * marker*. It may round that time up by `maxAge` / 32. If `deletionDeadline` / 8 is shorter, it rounds by that, but by
- * no less than `maxAge` / 1,024. Without a marker, the record ages from its last rewrite, or from when it first holds
- * up retention if that is earlier. A record has no marker if:
+ * marker*. To limit the number of markers, the time may be rounded up by as much as `maxAge` / 32. If
+ * `deletionDeadline` / 8 is shorter, that is the bound instead, though it is never below `maxAge` / 1,024. Without a
+ * marker, the record ages from its last rewrite. But when retention first has to stop at such a record, it saves a
+ * marker with the current time, so that further rewrites do not reset the age. The marker that compaction should have
+ * saved is missing if:
  *
  * - the stream had no `maxAge` during the rewrite, or was truncated afterwards;
- * - the clock was ahead too, so that the timestamp did not look like a future one;
- * - the disk was full, or a custom coordinator had no room for the marker;
+ * - the store's clock was ahead during the rewrite, so that the timestamp did not look like a future one;
+ * - the disk was full, or a coordinator that the user supplied had no room for the marker;
  * - a release up to 0.2.0 rewrote the segment, or one up to 0.9.0 did and the timestamp is early;
- * - a local manifest already held 32 markers for each MiB of the heap's old space;
- * - the stream has reached the maximum number of consumers, whose offsets then displace the markers.
+ * - the manifest, which keeps its markers in memory, already held 32 for each MiB of V8's old-space limit;
+ * - the stream has the maximum number of consumers. Markers are stored like consumers' offsets, and give way to them.
  *
- * While the disk is full or the stream has the maximum number of consumers, only the last rewrite counts.
+ * While the disk is full or the stream has the maximum number of consumers, retention cannot save its marker either, so
+ * the record ages from its last rewrite.
  */
 import { DateMarkers, FUTURE_MAX, storedEnd } from '../../compaction/common/date-markers.ts';
 import type { DateMarker } from '../../record/offset-markers.ts';

@@ -4,8 +4,8 @@
  * refuses the trim if either has changed.
  *
  * `trimRuns` removes whole runs. It needs only metadata, and is cheap enough to follow every commit. `pass` reads
- * segments to trim inside a run. That is needed because a merged run may span weeks, hold a record from the far future,
- * or be larger than `retention.maxBytes`.
+ * segments to trim inside a run. That is needed because a merged run may span weeks, hold a record whose timestamp is
+ * so far in the future that the run never expires whole, or be larger than `retention.maxBytes`.
  */
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
@@ -30,7 +30,7 @@ import { trimWholeRuns } from './whole-runs.ts';
 const STREAMS_AT_ONCE = 32;
 /** This many emptied streams are deleted together, in one sync or transaction. */
 const DELETED_AT_ONCE = 512;
-/** The work for each stream that is selected or filtered by its id, deleted, or checked for a trim. */
+/** The work for one stream: to `select` or `filter` its id in a list, to `delete` it, and to `check` it for a trim. */
 const STREAM_WORK = { select: 0.25, filter: 0.5, delete: 10, check: 40 };
 
 export interface RetentionParts extends RecordSource {
@@ -60,7 +60,10 @@ export class Retention {
   /** The call of `trimRuns` that is queued and has not started yet. Further calls share it. */
   #requested: Promise<void> | undefined;
 
-  /** Retention keeps in `overfull` the ids of the streams that need key compaction to get within `maxBytes`. */
+  /**
+   * Retention puts into `overfull` the ids of the streams that need key compaction to get within `maxBytes`. Compaction
+   * reads that set.
+   */
   constructor(parts: RetentionParts, overfull: Set<number> = new Set()) {
     this.#parts = parts;
     this.#clock = parts.clock;
@@ -85,9 +88,9 @@ export class Retention {
   }
 
   /**
-   * Trims inside runs by age and then by size, and deletes the emptied streams. With `all`, it checks the ages even of
-   * streams that were checked recently. If `onlyCompacted` is given, the size of other compacted streams is not
-   * checked.
+   * Trims inside runs by age and then by size, and deletes the streams with `retention.deleteWhenEmpty` whose records
+   * have all expired. With `all`, it checks the ages even of streams that were checked recently. If `onlyCompacted` is
+   * given, compacted streams that are not in that set get no check of their size.
    */
   async pass(all: boolean, onlyCompacted?: ReadonlySet<number>, signal?: AbortSignal): Promise<unknown> {
     this.#causes.clear();
@@ -175,9 +178,10 @@ export class Retention {
   }
 
   /**
-   * Returns the ids of the streams that may have expired records. The coordinator normally selects them. If its clock
-   * is ahead, it mistakes a run with future timestamps for a recent one, and overlooks expired records after that run.
-   * In that case, every stream with a `maxAge` is returned.
+   * Returns the ids of the streams that may have expired records. A run with timestamps in the future does not stop
+   * expiry: it can be removed together with expired records that follow it. So the coordinator, which normally selects
+   * the streams, judges each by its first run that is not in the future. But if the coordinator's clock is ahead, it
+   * takes such a run for a recent one, and looks no further. In that case, every stream with a `maxAge` is returned.
    */
   async #expiring(): Promise<number[]> {
     const { coordinator } = this.#parts;
@@ -210,8 +214,8 @@ export class Retention {
       const cutoff = now - (config.retention.maxAge ?? Infinity);
       let young: StoredPrefix | undefined;
       let start: RetainedFrom | undefined;
-      // The trim is made only if the whole search succeeds. A trim up to a corrupt chunk would make compaction try to
-      // rewrite that segment, which must fail, and `compact()` would reject.
+      // The trim is made only if the whole search succeeds. A trim up to a corrupt chunk would leave dead data in that
+      // segment. Compaction would try to rewrite the segment and fail at the chunk, and `compact()` would reject.
       for await (const prefix of expiredPrefixes(this.#parts, streamId, cutoff, now, (held) => (young = held)))
         start = prefix;
       trimTo(start);
@@ -221,7 +225,8 @@ export class Retention {
 
   /**
    * Calls `look` for each stream, and makes the trims that it asks for. Errors are reported instead of thrown, so that
-   * one unreadable segment does not stop the other streams. Returns the streams that need no second try.
+   * one unreadable segment does not stop the other streams. Returns the streams for which `look` succeeded and the
+   * trim, if any, was made.
    */
   async #trim(
     streams: readonly StreamDescription[],
@@ -259,7 +264,8 @@ export class Retention {
 
 /**
  * Returns how long a stream rests between two checks of its records' ages. Each check may read a chunk and write to the
- * coordinator, so expired records may stay for a fraction of `maxAge` or of the deletion deadline.
+ * coordinator, so checks are rare, at the price that expired records stay for a fraction of `maxAge` or of the deletion
+ * deadline.
  */
 function periodOf({ retention, deletionDeadline = Infinity }: StreamConfig): number {
   return Math.min((retention.maxAge ?? Infinity) / 8, deletionDeadline / 4);

@@ -18,8 +18,8 @@ export const BATCH_WORK = 40;
 /** The result of reading a stream's oldest run. It stays valid while the stream starts at `offset` in that object. */
 interface Trim extends RetainedFrom {
   /**
-   * The part of the coordinator's size of the stream that does not count against the limit. It consists of records that
-   * are already removed, and the oldest record that is kept, which cannot be divided.
+   * How many of the stream's bytes, as the coordinator counts them, do not count against the limit. They are the
+   * trimmed or truncated records in runs that are partly live, and the oldest kept record, which cannot be divided.
    */
   readonly sparedBytes: number;
 }
@@ -27,8 +27,8 @@ interface Trim extends RetainedFrom {
 export class SizeTrims {
   readonly #source: RecordSource;
   /**
-   * The last result for each stream id. The coordinator may list a trimmed stream as oversized until its run is
-   * rewritten, and this result saves reading the run again.
+   * The last result for each stream id. The coordinator can only estimate how many bytes of a run are trimmed, so it
+   * may list the stream as oversized until compaction rewrites the run. This result saves reading the run again.
    */
   #trims = new Map<number, Trim>();
   readonly #slicer = new Slicer();
@@ -37,7 +37,7 @@ export class SizeTrims {
     this.#source = source;
   }
 
-  /** Returns the streams that are too far above their limit. The caller calls `find` for each. */
+  /** Returns the streams that may hold over `TRIM_ABOVE` times their `maxBytes`. The caller calls `find` for each. */
   async due(): Promise<OversizedStream[]> {
     const due: OversizedStream[] = [];
     const trims = new Map<number, Trim>();

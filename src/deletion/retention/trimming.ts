@@ -1,5 +1,6 @@
 /**
- * Puts in order everything that moves a log start: the trims of retention, and the user's trims and truncations.
+ * Keeps the trims of retention, and the user's trims and truncations, from interfering with each other. The user's
+ * calls on one stream run in order. Calls on different streams run concurrently in *groups*, which share a commit.
  *
  * Retention skips a stream whose truncation has not been flushed yet. If it trimmed past the offset at which the
  * truncated stream continues, the coordinator would refuse the commit of that flush.
@@ -33,14 +34,19 @@ export class Trimming {
   readonly #turns = new TrimTurns();
   /** Streams with a truncation under way, which may not be in the ring yet. */
   readonly #truncating = new Set<number>();
-  /** Streams whose trim awaits a flush, because it covered unflushed records or followed an unflushed truncation. */
+  /**
+   * Streams that were trimmed past their flushed records, or while a truncation was unflushed. `finishTrims` returns to
+   * them after the flush.
+   */
   readonly #unflushed = new Set<number>();
 
   constructor(host: TrimmingHost) {
     this.#host = host;
   }
 
-  /** Whether no trim is running or queued. If so, `trimmed` has been called for every move of a log start. */
+  /**
+   * Whether no trim is running or queued. If so, the host's `trimmed` has been called for every move of a log start.
+   */
   get isSettled(): boolean {
     return this.#turns.isIdle;
   }
@@ -112,7 +118,8 @@ export class Trimming {
 
   /**
    * Calls `trimmed` again for each trim whose flush has now been committed, and must be called within `alone`. The
-   * flush may have written trimmed runs that are kept only for their tracking, and the call lets the store free them.
+   * flush may have written runs below the log start, which stay as long as they hold the stream's current tracking. The
+   * call makes the store write that tracking anew, so that those runs can be freed.
    */
   async finishTrims(): Promise<void> {
     const { coordinator, trimmed } = this.#host;
@@ -133,7 +140,7 @@ interface Group {
   readonly members: Promise<unknown>[];
 }
 
-/** Decides when a log start may move. Calls on one stream keep their order, and different streams go in groups. */
+/** Decides when a log start may move. Groups, and the work that is passed to `alone`, run one at a time. */
 class TrimTurns {
   readonly #turns = new Turns();
   /** For each stream with a call under way, a promise that resolves when its last call has ended. */

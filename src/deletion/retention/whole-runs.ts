@@ -17,7 +17,8 @@ const TRIM_WORK = 16;
 /** Returns the first offset that a stream of `userBytes` keeps, judging only by its oldest runs in `front`. Pure. */
 export function firstKept(front: FoundRuns, userBytes: number, config: StreamConfig, now: number): number {
   const { maxAge = Infinity } = config.retention;
-  // The limit of a compacted stream counts only what key compaction would leave, which metadata does not tell.
+  // For a compacted stream, `maxBytes` counts only the records that key compaction would leave. Metadata does not tell
+  // their size, so the limit is ignored here.
   const maxBytes = config.cleanup === 'compact' ? Infinity : (config.retention.maxBytes ?? Infinity);
   let offset = front.firstOffset;
   if (maxAge === Infinity && maxBytes === Infinity) return offset;
@@ -63,7 +64,8 @@ export async function trimWholeRuns(
       if (mayLoseMore && maxRuns < RUNS_AT_ONCE) unfinished.push(stream);
       else if ((await trim({ stream, offset, epoch: front.epoch })) && mayLoseMore) unfinished.push(stream);
     });
-    // The caller keeps other trims out only until this function ends. So it waits for all its trims, even if one fails.
+    // The caller holds a lock against other trims until this function ends. So all trims must have ended by then, even
+    // if one fails.
     await Promise.allSettled(trims);
     await Promise.all(trims);
     await slicer.spend(group.length * (TRIM_WORK + maxRuns));

@@ -1,11 +1,12 @@
 /**
  * Flushes a slot early when retention or compaction needs its records. Both see only segments, and under
- * `wal.flushInterval: 'auto'` a slot with many streams waits minutes for its flush. The price is that one such stream
- * with steady appends brings its whole lane back to a flush every 10 s.
+ * `wal.flushInterval: 'auto'` a slot with many streams waits minutes for its flush. The price is that one stream whose
+ * records are always needed soon, such as a busy one with a short `maxAge`, makes its whole lane flush every 10 s.
  *
  * Two designs were rejected. Trimming unflushed records would take a manifest entry for each stream, and a second
- * implementation of every limit. Shortening the interval by the store's shortest limit would let an idle stream decide,
- * and would miss records with old timestamps.
+ * implementation of every limit. Deriving the flush interval from the shortest time limit of any stream would cause
+ * frequent flushes even while that stream is idle. It would also miss records that are due early because they were
+ * appended with old timestamps.
  */
 import { AUTO_INTERVAL_MIN, type FlushInterval, flushIntervalFor } from '../../append/seal-rule.ts';
 import type { Background, Task } from '../../base/background.ts';
@@ -21,8 +22,9 @@ import { frameTimestamps, readFrameHeader } from '../../record/frame-reader.ts';
 import { FLUSH_PATIENCE } from './wal-erasure.ts';
 
 /**
- * Only work that is due within this time causes a flush. Frequent flushes make short runs, which can expire on time
- * without being read. For later work they gain nothing, because merges will have joined the runs by then.
+ * Records cause a flush only if retention or compaction will need them within this time. Frequent flushes make short
+ * runs, which retention can remove whole and on time, without reading them. Records that are needed later gain nothing
+ * from that, because merges will have joined their runs by then.
  */
 const SOON: number = 30 * 60_000;
 
@@ -31,7 +33,7 @@ export interface WaitingLane {
   /** The index of each stream's unflushed frames. */
   readonly memtable: Memtable;
   readonly durableEnd: number;
-  /** Asks the lane to seal its open slot. The lane waits until no earlier flush is pending. */
+  /** Asks the lane to seal its open slot. The lane does so once no earlier flush is pending. */
   seal(reason: FlushReason): void;
 }
 
@@ -76,7 +78,7 @@ export class DueFlushes {
 
   async #isDue(lane: WaitingLane): Promise<boolean> {
     const { manifest, background } = this.#host;
-    // Until a truncation is flushed, it frees no space, and retention has to skip its stream.
+    // Until a truncation is flushed, it frees no space, and retention may not trim its stream.
     if (lane.memtable.hasTruncations()) return true;
     const now = background.clock.now();
     return manifest.someConfigured(lane.memtable.streamIds(), (stream) => this.#needsFlush(lane, stream, now));
@@ -95,15 +97,17 @@ export class DueFlushes {
       return true;
     if (maxBytes === undefined) return false;
     const bytes = unflushedBytes(lane, stream);
-    // A large unflushed part is flushed too. It becomes one run, and retention removes whole runs until the stream is
-    // far above its limit. So the stream would exceed its limit by the size of that run.
+    // The unflushed records are also flushed once they exceed a quarter of `maxBytes`, because they become one run.
+    // Retention prefers to remove whole runs, and cuts one only when the stream exceeds `TRIM_ABOVE` times its limit.
+    // With larger runs, it would often have to.
     return stream.userBytes + bytes > maxBytes || bytes > (TRIM_ABOVE - 1) * maxBytes;
   }
 }
 
 /**
  * Returns the oldest timestamp that matters among the stream's unflushed frames. For expiry that is the first frame's,
- * because records expire in order. With `ofAll`, every frame counts, because any record may replace a key's value.
+ * because records expire in order. With `ofAll`, every frame counts: any record may replace a key's value, whose
+ * deletion deadline then counts from that record's timestamp.
  */
 function oldestTimestamp(
   { memtable, durableEnd }: WaitingLane,

@@ -1,7 +1,8 @@
 /**
  * Decides when the WAL is flushed and erased for deletion deadlines. Flushed records stay in a slot's WAL file until
  * the slot is reused, so *erasure* overwrites them with zeros. Streams share the WAL, so the shortest deadline applies
- * to all of it. A record waits at most a quarter of that deadline for its flush, and another quarter for its erasure.
+ * to all of it. A record waits at most a quarter of that deadline for its flush, and another quarter for its erasure,
+ * but each limit is at least a second.
  */
 import { type FlushInterval, flushIntervalFor } from '../../append/seal-rule.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -25,7 +26,10 @@ export const FLUSH_PATIENCE = 5_000;
 export interface ErasureStart {
   /** The shortest deadline of any stream. */
   readonly deadline: number | undefined;
-  /** Whether the WAL must be erased even if no stream has a deadline now, because a stream may have had one. */
+  /**
+   * Whether the WAL must be erased even if no stream has a deadline now, because it may still hold records of a deleted
+   * stream that had one.
+   */
   readonly isOwed: boolean;
   /** Whether the previous writer closed every lane cleanly, which proves that no sync of the WAL failed. */
   readonly wasClean: boolean;
@@ -55,8 +59,8 @@ export class WalErasure {
   readonly #flushed: Map<number, LaneStart>;
   readonly #turns = new Turns();
   /**
-   * The longest wait for a flush or an erasure, in milliseconds. It never grows, because a deadline still applies to
-   * records that were removed before their stream was deleted or reconfigured.
+   * The longest wait for a flush or an erasure, in milliseconds. It never gets longer, because a deadline still applies
+   * to records that were removed before their stream was deleted or reconfigured.
    */
   #wait = Infinity;
   #isDue = false;
@@ -124,7 +128,10 @@ export class WalErasure {
     await erased;
   }
 
-  /** Erases now, and again once the recovered records are flushed, because the previous writer's may be overdue. */
+  /**
+   * Erases now, because records that the previous process flushed may be past their deadline. Erases again once the
+   * records that were recovered from the WAL at open are flushed.
+   */
   #eraseRecovered(): void {
     const ended = (): void => {
       this.#isOwed = false;
