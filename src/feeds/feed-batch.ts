@@ -11,7 +11,7 @@ export class FeedBatch<
 > extends ListBatch<Item> {
   /** Position of record 0. */
   readonly firstPosition: number = this.position(0);
-  /** The `from` at which reading goes on: one past the position of the last record. */
+  /** One past the position of the last record. A later read that starts here continues after this batch. */
   readonly nextPosition: number = this.position(this.length - 1) + 1;
 
   /** Position of record `index`. */
@@ -31,8 +31,8 @@ export class FeedBatches extends Reading<FeedBatch> {
   readonly #take: (window: SkippingWindow | undefined) => FeedBatch | undefined;
 
   /**
-   * `wanted` limits the size of each batch. Taking a record from a window reports the gap in front of it, so records
-   * must not be taken before the caller wants them.
+   * `wanted` limits the size of each batch. When a record is taken from a window, the caller is told of the records
+   * that it has missed just before that one. So records must not be taken before the caller wants them.
    */
   constructor(windows: Reading<SkippingWindow>, wanted: () => number = () => Infinity) {
     super();

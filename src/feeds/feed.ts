@@ -7,26 +7,29 @@
  * Copying the records would make reads sequential, but would double the bytes written, and every removal would have to
  * find the copy.
  *
- * Writing (`index/`): with a WAL, the lane's *tap* writes the pages into the same *block* (unit of the WAL) as their
- * records. A background indexer would lag, and would need the commit order after flushes have discarded it. Without a
- * WAL, offsets are unknown until the commit, so the coordinator adds the pages to the feed's *journal*, from which they
- * later *move* into segments.
+ * Writing (`index/`): with a WAL, the lane's *tap* notes an entry for each append to a feed's streams, and writes the
+ * pages into the same *block* (unit of the WAL) as their records. A background indexer would lag, and would need the
+ * commit order after flushes have discarded it. Without a WAL, offsets are unknown until the commit, so the coordinator
+ * adds the pages to the feed's *journal*, a list that it stores itself. From there they later *move* into segments of
+ * the index.
  *
  * A reader handles a *window* of many entries at once, to avoid a lookup and a request for each record:
  * 1. It plans the window (`reading/`). The window's positions outside gaps are numbered from 0 as *slots*, which are
  *    unrelated to the ring's slots. Entries with ascending offsets of one stream and epoch form a *strand*.
  * 2. It loads each strand from the *memtable* (the unflushed records) and then from runs. Both hold *frames*, which are
- *    batches of one stream's records. A *span* is one or more adjacent chunks of a run. Records that are fetched too
+ *    groups of one stream's records. A *span* is one or more adjacent chunks of a run. Records that are fetched too
  *    early wait in the *spill*, a temporary file (`spill/`).
- * 3. It hands out the records by position, and skips those that were removed (`skip-removed/`).
+ * 3. It hands out the records by position, in *batches* (the records that the caller gets without another wait), and
+ *    skips those that were removed (`skip-removed/`).
  *
  * A position is *lost* if retention, a trim or the deletion of its stream has removed its record, and a reader that
- * passes it is told that it has *missed* the record. The gaps of key compaction and truncation are *quiet*, except that
- * an *expiry marker* in the coordinator lets consumers learn of an expired tombstone. Later, `pruning/` turns *dead*
- * entries, which have no record left, into gaps.
+ * passes it is told that it has *missed* the record. The gaps of key compaction and truncation are *quiet*: readers are
+ * not told of them. The exception is a tombstone that has *expired*, which means that key compaction has dropped it for
+ * its age. An *expiry marker* in the coordinator keeps its offset, so that consumers learn that they have missed a
+ * deletion. Later, `pruning/` turns *dead* entries, which have no record left, into gaps.
  *
  * Invariants: positions never change, readers see only durable positions, and an entry matches a record only if the
- * record's epoch is not higher than the entry's.
+ * record's epoch is not higher than the entry's, because offsets are used again after a truncation.
  *
  * A *standby* is a PostgreSQL server that replays the primary and may lag. An *outage* is a temporary failure to reach
  * the coordinator or the objects. Long loops count their *work*, and pause to let the event loop run.
@@ -108,8 +111,9 @@ export class Feed {
   }
 
   /**
-   * @internal As `readBatches`, for the products. `consumer` names the reader in `overtaken` events although it starts
-   * at a position. `server` lets the HTTP server end a filtered read early, and continue a read of an earlier request.
+   * @internal As `readBatches`, for the HTTP server and the function `consume`. `consumer` is the name by which the
+   * store's `overtaken` events refer to this reader, if `from` has no reference. `server` lets the HTTP server end a
+   * filtered read early, and continue a read of an earlier request.
    */
   readBatchesFor(
     consumer: string | undefined,
@@ -142,7 +146,10 @@ export class Feed {
     return readFeed(this.#context, feed, options);
   }
 
-  /** Stores the position of the last record that a consumer is done with, as `Stream.storeOffset` does. */
+  /**
+   * Stores the position of the last record that a consumer is done with. With `durable`, or if it is lower than the one
+   * stored before, it is durable when the promise resolves. Otherwise it may become durable later.
+   */
   async storeOffset(reference: string, position: number, options: { readonly durable?: boolean } = {}): Promise<void> {
     checkOffset(position, 'position');
     return this.#target.storeOffset(reference, position, options).catch(this.#fail);
@@ -172,7 +179,7 @@ export class Feed {
     const overtaken = new Map<number, boolean>();
     let next = -1;
     let removedTo = 0;
-    // Consumers in the same gap share one read of it.
+    // Find each consumer's next record. In ascending order, consumers with the same next record share one read.
     for (const position of Float64Array.from(consumers, ({ offset }) => offset).sort()) {
       if (next <= position) next = await this.#firstRecord(position + 1, end, (_from, to) => void (removedTo = to));
       lags.set(position, end - next);
@@ -187,8 +194,8 @@ export class Feed {
     );
     const marked: ConsumerOffset[] = [];
     for (const one of all) {
-      // A consumer without an offset has missed nothing. A `consume` consumer may keep its offset only in its own state
-      // stream, in which case the loop above has not checked it.
+      // A consumer without an offset has missed nothing. `withWaiting` adds consumers that the function `consume` runs
+      // and whose offsets are only in hidden streams of their own. The loop above has not checked those.
       const isOvertaken = one.offset >= 0 && (overtaken.get(one.offset) ?? (await this.wasRemoved(one.offset + 1)));
       marked.push(isOvertaken ? { ...one, overtaken: true } : one);
     }

@@ -14,7 +14,11 @@ export interface JsonFeedRecord<T> extends JsonRecord<T>, Pick<FeedRecord, 'posi
 
 /** How the JSON view of a feed is read. */
 export interface JsonFeedReadOptions extends FeedReadOptions {
-  /** As `JsonReadOptions.onInvalid`. Default `error`. */
+  /**
+   * At a record whose value is not JSON or whose key is not UTF-8, `error` (default) ends the reading with
+   * `ERR_MILLRACE_INVALID_ARGUMENT`, and `skip` goes on. A function is called with the unparsed record and awaited, and
+   * the reading goes on unless it throws.
+   */
   readonly onInvalid?: 'error' | 'skip' | ((record: FeedRecord, error: MillraceError) => unknown);
 }
 
@@ -43,17 +47,17 @@ export class JsonFeed<T> {
     this.#readBatches = readBatches;
   }
 
-  /** @internal As `Feed.target`. */
+  /** @internal The hidden stream that holds the feed's index and the positions of its consumers. */
   get target(): Stream {
     return this.#feed.target;
   }
 
-  /** As `Feed.read`. */
+  /** Reads record by record, as `Feed.read` does, and parses each value. */
   read(options?: JsonFeedReadOptions): AsyncGenerator<JsonFeedRecord<T>, undefined> {
     return readJson(READER, options, (plain) => this.#feed.read(plain), parsedOfFeed<T>);
   }
 
-  /** As `Feed.readBatches`. */
+  /** Reads as `read` does, in batches of the records at hand. */
   readBatches(options?: JsonFeedReadOptions): AsyncGenerator<FeedBatch<JsonFeedRecord<T>>, undefined> {
     return readJsonBatches(
       READER,
@@ -64,18 +68,18 @@ export class JsonFeed<T> {
     );
   }
 
-  /** As `Feed.storeOffset`. */
+  /** Stores the position of the last record that a consumer is done with, as `Feed.storeOffset` does. */
   storeOffset(reference: string, position: number, options?: { readonly durable?: boolean }): Promise<void> {
     return this.#feed.storeOffset(reference, position, options);
   }
 
-  /** As `Feed.queryOffset`. */
+  /** The position stored for a consumer; `undefined` when there is none. */
   async queryOffset(reference: string): Promise<number | undefined> {
     refuseOptions('queryOffset', arguments[1]);
     return this.#feed.queryOffset(reference);
   }
 
-  /** As `Feed.info`. */
+  /** Returns the feed's definition, its next position and the size of its index. */
   async info(): Promise<FeedInfo> {
     refuseOptions('info', arguments[0]);
     return this.#feed.info();

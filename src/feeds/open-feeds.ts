@@ -53,7 +53,8 @@ export class OpenFeeds {
     if (lane === undefined || lane.failure !== undefined) return;
     for (const feed of await this.#definitions()) {
       const { streamId } = feed;
-      // Ask the memtable first. If a flush has emptied it, the coordinator's later answer includes those pages.
+      // Find where the index ends. Ask the memtable first: pages that a flush has taken from it are then in the
+      // coordinator's answer.
       const nextOffset =
         lane.memtable.durableNextOffset(streamId, Infinity) ??
         (await this.#context.coordinator.findRuns(streamId, 0, ONE_RUN)).nextOffset;
@@ -93,8 +94,8 @@ export class OpenFeeds {
   }
 
   /**
-   * Hands a stream to a producer, as `OpenStreams.hand` does. It refuses a stream that is in a feed, because a producer
-   * has its own lane, and the appends of two lanes have no common order.
+   * Opens a stream and passes it to `take`, which hands it to a producer. It refuses a stream that is in a feed,
+   * because a producer has its own lane, and the appends of two lanes have no common order.
    */
   async hand<Taken>(
     name: string,
@@ -145,7 +146,7 @@ export class OpenFeeds {
 
   #pagesOf(index: Stream): FeedIndex {
     const stored = storedIndex(index, this.#pagesAhead);
-    // A store with a WAL has no journals, whether this process writes that WAL or follows it.
+    // A store with a WAL has no journals, whether this process writes that WAL or only reads it.
     if (this.#wal !== undefined || this.#context.tail.unflushedTracking !== undefined) return stored;
     return new JournaledIndex(index, stored, this.#context.coordinator);
   }
@@ -182,8 +183,8 @@ export class OpenFeeds {
 
   /**
    * Deletes a feed, and returns whether a finished one existed. A finished feed stays in the tap until its deletion is
-   * durable, so that its index is complete if the deletion fails. An unfinished feed has no readers, and leaves at
-   * once.
+   * durable, so that its index is complete if the deletion fails. An unfinished feed has no readers, so it leaves the
+   * tap at once.
    */
   async #remove(name: string): Promise<boolean> {
     const index = await this.#streams.describe(indexNameOf(name));

@@ -18,7 +18,7 @@ export interface FeedRecord extends StreamRecord {
 export type FeedReadFrom =
   /** The oldest record. */
   | 'first'
-  /** After the newest record: only what becomes durable once the first record is asked for. */
+  /** After the newest record: only records that become durable after the caller first asks the iterator for one. */
   | 'next'
   /** At this position, or at the next one that still has a record. */
   | number
@@ -42,16 +42,17 @@ export interface FeedReadOptions extends FilterOptions {
    */
   readonly follow?: boolean;
   /**
-   * Needs `follow`. Called and awaited each time the loop has handled every record that the feed had when the reader
-   * last looked, and once at the start if there is nothing to read. What it throws ends the reading.
+   * Needs `follow`. Called and awaited each time the caller's loop has handled every record that the feed had at the
+   * reader's last check for new records, and once at the start if there is nothing to read. What it throws ends the
+   * reading.
    */
   readonly onCaughtUp?: () => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
   /**
    * When retention, a trim or the deletion of its stream has removed the next record: `skip` (default) goes on; `error`
-   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. Without a given or stored position, the reading skips
-   * until its first record in any case.
+   * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. A reading that starts neither at a given nor at a stored
+   * position never fails in this way before it has returned a record.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**

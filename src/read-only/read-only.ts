@@ -3,22 +3,24 @@
  * needs only the files, so the append path does nothing for it. The files change while they are read, so the reader
  * must tell a race from corruption.
  *
- * The manifest is a snapshot and a *log* of later events, which together give the coordinator's *state*. The file
- * `CURRENT` has their number. Both that log and the WAL consist of checksummed *blocks*. A WAL block has a sequence
- * number and holds *frames*: consecutive records of one stream, a tracking update or a truncation. A *slot generation*
- * is one use of a slot and its file, which the writer reuses after the flush. A *torn* block is one whose write did not
- * finish, so it was never acknowledged.
+ * The manifest is a snapshot and a *log* of later events, which together give the coordinator's *state*. The writer
+ * sometimes starts a new snapshot and log under a higher number, and the file `CURRENT` has the number in use. Both the
+ * manifest's log and the WAL consist of checksummed *blocks*. A WAL block has a sequence number and holds *frames*:
+ * consecutive records of one stream, a tracking update or a truncation. A *slot generation* is one use of a slot and
+ * its file, which the writer reuses after the flush. A *torn* block is one whose write did not finish, so it was never
+ * acknowledged. An *atomic batch* is a group of appends that must become durable together or not at all.
  *
- * `Refresher`, below, *polls* the coordinator. For a directory, `FollowingLedger` then makes a *pass* of these steps,
- * and up to two more if a pass finds a flush or has a fault to confirm:
+ * `Refresher`, below, *polls* the coordinator. If that is a manifest, the *ledger* (`FollowingLedger`), which holds the
+ * state, then makes a *pass* of these steps. It makes up to two more passes if one finds a flush, or finds a fault in
+ * the WAL that may be only a race:
  *
- * 1. It checks that the directory was not replaced (`manifest/continuity.ts`), and measures the manifest's log. Every
- *    trim up to that size follows appends that the next step finds.
+ * 1. It checks that the directory was not replaced (`manifest/continuity.ts`), and notes the size of the manifest's
+ *    log. That comes before the WAL is read, so that the pass sees no trim without the appends that preceded it.
  * 2. `LaneFollower` copies the new WAL blocks into memory, and syncs their files.
- * 3. The ledger applies the log up to the measured size. If the log has grown, queries wait from here to the end of the
- *    pass.
- * 4. `FollowedLog` releases the copies of flushed slot generations. `FollowedStreams` takes over the manifest's trims
- *    and deletions, and wakes the followers.
+ * 3. The ledger applies the log up to that size. If the log has grown, queries of the state wait from here to the end
+ *    of the pass.
+ * 4. `FollowedLog` frees the copies of flushed slot generations. `FollowedStreams` applies the manifest's trims and
+ *    deletions to the unflushed records, and wakes the followers.
  * 5. `FollowedLane` indexes the new frames in a *memtable*, the same index of unflushed frames that the writer uses. It
  *    *shows* each complete block: reads can then see its records.
  *
@@ -32,7 +34,8 @@
  * - While a lane cannot be followed to its end, reads fail rather than return a part of a stream.
  * - A reader whose directory was replaced never reads it again.
  *
- * Backups and `verify` read a running writer's WAL with the same code, `LiveLane` and `LiveSlot`.
+ * Backups and `verify`, which checks a store for corruption, read a running writer's WAL with the same code, `LiveLane`
+ * and `LiveSlot`.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import type { Background } from '../base/background.ts';

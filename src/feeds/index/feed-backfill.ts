@@ -58,8 +58,9 @@ export async function backfill(context: StreamContext, writer: FeedWriter, feed:
     feed.isDeferred = false;
     return true;
   });
-  // Flush the pages, because they are not in the same WAL blocks as their records. The salvage of a corrupt WAL, or a
-  // read-only store, could otherwise find the records without the pages.
+  // Flush the pages, because they are not in the same WAL blocks as their records. A recovery that skips corrupt
+  // blocks, or a read-only store that has read only part of the WAL, could otherwise find the records without the
+  // pages.
   if (feed.index.nextOffset > 0) await writer.flushOwn();
 }
 
@@ -82,7 +83,10 @@ function pageWriter(lane: Lane, feed: TappedFeed, entries: FeedEntries, from: nu
   };
 }
 
-/** Finds each stream's first entry in the tap. The records below that entry's offset are left to the backfill. */
+/**
+ * Finds each stream's first entry among those that the tap has collected. `backfill` must index the stream's records
+ * below that entry's offset.
+ */
 class FirstEntries {
   readonly #entries: FeedEntries;
   readonly #indexes = new Map<number, number>();

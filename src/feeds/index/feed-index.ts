@@ -12,7 +12,7 @@ import type { Stream } from '../../stream/stream.ts';
 /** A reader that has used up its pages in `PagesAhead` reads ahead until it reaches one of these three limits. */
 const AHEAD_BYTES: number = 256 * KIB;
 const AHEAD_PAGES = 4_096;
-/** Batches are limited because each may cost a request to the object store. */
+/** The index is read as a stream, in batches of pages. Each batch may cost a request to the object store. */
 const AHEAD_BATCHES = 16;
 const STRETCHES_MAX = 16;
 
@@ -27,7 +27,8 @@ export interface FoundPages {
 
 export interface IndexWatch {
   /**
-   * As `FeedIndex.end`. If the feed does not have `position` yet, the watch calls `changed` when that may have changed.
+   * As `FeedIndex.end`. If the feed does not have `position` yet, the callback that was given to `FeedIndex.watch` is
+   * called once the feed may have it.
    */
   end(position: number): Promise<number>;
   close(): void;
@@ -82,7 +83,8 @@ async function findPages(index: Stream, pagesAhead: PagesAhead, from: number, ma
 }
 
 /**
- * Reads whole batches of the index until it has `minBytes` of pages or the index ends, and further with `readsAhead`.
+ * Reads the index, batch by batch, until it has `minBytes` of pages or the index ends. With `readsAhead`, it goes on to
+ * one of the `AHEAD_` limits.
  */
 async function readPages(index: Stream, from: number, minBytes: number, readsAhead: boolean): Promise<FoundPages> {
   const pages: FeedPage[] = [];
@@ -123,7 +125,8 @@ interface Stretch {
 
 /**
  * Caches pages that were decoded before a reader asked for them, so that short reads do not each decode the same chunk.
- * Pruning needs no invalidation: an outdated page only has dead entries, which readers skip anyway.
+ * The cache stays valid when the index is pruned: an outdated page differs only by its dead entries, which readers skip
+ * anyway.
  */
 export class PagesAhead {
   readonly #stretches = lru<Stretch, true>(STRETCHES_MAX);

@@ -1,8 +1,8 @@
 /**
- * Moves the pages of feeds from their journals into segments of their indexes, even if compaction is off. A journal is
- * moved in *steps* of one segment each. A step needs no lease, because the coordinator accepts its run only if that
- * starts where the index ends. Of two processes that move the same pages, one commits, and the other's segment becomes
- * garbage.
+ * Moves the pages of feeds from their journals into segments of their indexes, even if compaction is off. A *round*
+ * goes once over the journals of all feeds, and moves them in *steps* of one segment each. A step needs no lock against
+ * other processes, because the coordinator accepts the segment's run only if it starts where the index ends. Of two
+ * processes that move the same pages, one commits, and the other's segment is deleted later.
  */
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
@@ -80,8 +80,9 @@ export class JournalMoves {
     for (const size of isOver() ? [] : await coordinator.journalSizes()) {
       if (!takesRest && shareOfDue(size) < 1) continue;
       try {
-        // Move only the size seen at the start, because steady appends would never let the loop end. Stop on a full
-        // disk: journals do not grow then, and the remaining space is needed for the work that frees space.
+        // Move only the size seen at the start, because steady appends would otherwise never let the loop end. Stop on
+        // a full disk: appends fail then, so journals do not grow, and compaction needs the remaining space in order to
+        // free more.
         for (let left = size.bytes; left > 0 && !isOver() && !room.isFull(); left -= JOURNAL_DUE.bytes) {
           await this.#step(size.streamId, takesRest);
         }
@@ -113,8 +114,8 @@ export class JournalMoves {
       const facts = { storeId, objectKey, createdAt: Math.floor(background.clock.now()) };
       await coordinator.commitObject(await writeJournalSegment(objects, facts, streamId, journal));
     } catch (error) {
-      // The abort has no effect if the commit succeeded and only its answer was lost. If the abort fails too, the
-      // reservation of the key expires.
+      // Give up the key, so that the segment gets deleted. This has no effect if the commit succeeded and only its
+      // answer was lost. If this call fails too, the coordinator gives up the key when its reservation expires.
       await coordinator.abortObject(objectKey).catch(() => undefined);
       if (!isMillraceError(error, 'ERR_MILLRACE_CONFLICT')) throw lostUploadAsOutage(error);
     }

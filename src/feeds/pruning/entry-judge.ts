@@ -83,7 +83,8 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
 }
 
 /**
- * Keeps an entry alive while an expiry marker points into it, so that consumers who pass the entry can still be told.
+ * Keeps an entry alive while an expiry marker points into it, so that consumers who pass the entry can still be told
+ * that they have missed a tombstone.
  */
 async function keepExpiries({ coordinator, spend }: Judging, entries: readonly Entry[]): Promise<void> {
   const emptied = entries.filter(({ isDead, lost, count }) => isDead && lost < count);
@@ -96,8 +97,9 @@ async function keepExpiries({ coordinator, spend }: Judging, entries: readonly E
 }
 
 /**
- * Returns the run's first batch of records that reaches `from` or beyond. A corrupt or missing run gives `'unreadable'`
- * rather than an error, because the compaction job that reads the run will report it.
+ * Returns the first records that a scan of the run yields from the offset `from` on, or `'none'` if it yields none. A
+ * corrupt or missing run gives `'unreadable'` rather than an error, because the compaction job that reads the run will
+ * report it.
  */
 export async function chunkFrom(
   { segments, spend }: Judging,
@@ -170,7 +172,8 @@ class StoredRecords {
       next = to;
       if (records === 'none') continue;
       const index = records.countBefore(offset);
-      // Epochs ascend with the offsets, so the first record decides.
+      // Only the first record from `offset` on needs a check. If its offset or epoch is too high for the entry, so are
+      // those of all later records.
       if (index < records.length) return records.offset(index) < end && records.epoch(index) <= epoch;
     }
     return false;

@@ -91,7 +91,8 @@ export async function sampleIndex(judging: Judging, parts: readonly IndexPart[])
 }
 
 /**
- * Returns the first offset of each chunk. It reads one segment's footer at a time, because a footer may take megabytes.
+ * Returns the first offset of each chunk. These offsets are in the *footer*, the table of contents at a segment's end.
+ * Footers are read one at a time, because each may take megabytes.
  */
 async function chunkStarts(
   { segments, spend }: Judging,

@@ -1,13 +1,14 @@
 /**
  * Starts the compaction jobs that turn dead entries into gaps. A sample of each index tells when that is due, so the
  * store need not count removed records, or remember anything over a restart. A *part* is a group of the index's objects
- * that one job rewrites.
+ * that one job rewrites, and a *pass* checks the index of every feed once and prunes those that are due.
  *
- * A job writes a plain gap for lost positions, and a quiet gap for the others. Between two live entries it keeps only
- * the first and the last lost position, which still tells exactly whether a consumer has missed anything before its
- * next record. A cause for each position would keep the index from shrinking where expiring and compacted streams
- * interleave. It is the quiet gap that carries a flag, so that losing the flag causes a needless report and never hides
- * a loss.
+ * A job turns the dead positions between two live entries into at most three gaps: a *lost gap* from the first to the
+ * last lost position, and a quiet gap on either side. That still tells exactly whether a consumer has missed anything
+ * before its next record. Storing for each position whether it is lost would keep the index from shrinking where
+ * records removed by retention alternate with records removed by key compaction. A stored gap counts as lost unless a
+ * flag marks it as quiet. So if the flag is ever dropped, readers get a needless report of missed records, and no loss
+ * is hidden.
  */
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { Slicer } from '../../base/slices.ts';
@@ -23,7 +24,10 @@ import type { CompactionView } from '../../compaction/view/view.ts';
 import type { Judging, RunAccess } from './entry-judge.ts';
 import { findDeadEntries, type IndexPart, indexParts, sampleIndex } from './index-parts.ts';
 
-/** The usual limit of a part, which bounds the work that an interruption wastes. A part of one object may be larger. */
+/**
+ * The most bytes of the index in one part, which bounds the work that an interrupted job wastes. A part that consists
+ * of a single object may be larger.
+ */
 const PART_BYTES: number = 4 * MIB;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { attempt: 8 };
@@ -34,8 +38,8 @@ export class IndexPruner implements Pruner {
   #background: Promise<void> | undefined;
   #lookedAt = -Infinity;
   /**
-   * A summary of the store's objects before the last pass, if that pass finished its work. No pass starts until it
-   * changes.
+   * A summary of the store's objects before the last pass, if that pass finished its work. `tend` starts no new pass
+   * while the objects still match this summary.
    */
   #settledState: string | undefined;
 
@@ -46,7 +50,7 @@ export class IndexPruner implements Pruner {
 
   /**
    * Starts a pass if one is due and the store has changed. The pass runs in the background, so that it does not delay
-   * the rounds of compaction, which have deadlines to meet.
+   * the caller's other compaction jobs, some of which must erase removed records by a deadline.
    */
   tend({ now, objects, streams }: CompactionView, pruning: Pruning): void {
     const isEarly = now >= this.#lookedAt && now < this.#lookedAt + this.#parts.settings.maxFirstGenerationAge;
@@ -135,8 +139,8 @@ class Pass {
   }
 
   /**
-   * Returns the keys whose objects are still in use. Judging takes no lease, so other jobs may have replaced some
-   * objects. Their entries are left to the next pass.
+   * Returns the keys whose objects are still in use. Objects are not locked while their entries are checked, so other
+   * compaction jobs may have replaced some. The entries of those are left to the next pass.
    */
   async #committed(keys: readonly string[]): Promise<string[]> {
     const classes = await this.#parts.coordinator.classifyKeys(keys);

@@ -23,7 +23,10 @@ import { WindowPlan } from './window-plan.ts';
 import { WindowSize } from './window-size.ts';
 import type { Spill } from '../spill/spill.ts';
 
-/** The cost of handing out a record, besides its bytes, in the units of `READ_COST`. Readers pause by these costs. */
+/**
+ * The work of handing out a record, besides its bytes. Like `READ_COST`, it is given as the number of bytes that could
+ * be read in the same time. `loopShare` adds up such costs, and makes the reader pause when they reach a limit.
+ */
 const RECORD_COST = 128;
 /** The cost of planning one slot, in the same units. */
 const SLOT_COST = 4;
@@ -39,8 +42,8 @@ export interface ReadFeed extends ToldFeed {
   /** Called before a batch is handed out. All positions below `nextPosition` are then known to exist. */
   reached(nextPosition: number): void;
   /**
-   * Decides whether a filtered read ends early at `position`, after it has spent `passedBytes` on records that do not
-   * match.
+   * Decides whether a filtered read ends early at `position`, because it has worked too long on records that do not
+   * match the filter. `passedBytes` measures that work, in the units of `RECORD_COST`.
    */
   readonly givesUp?: ((position: number, passedBytes: number) => boolean) | undefined;
 }
@@ -59,7 +62,8 @@ export function readFeed(
   const settings = { from, to, limit, follow, onCaughtUp, signal, filter: ReadFilter.of(options) };
   const read = (halt: Halt): Steps<SkippingWindow> =>
     stepsOf(new FeedCursor(context, feed, settings, halt, missed).batches());
-  // `FeedCursor` counts the limit instead of the iterator, because a removal can shorten a batch after it was yielded.
+  // `FeedCursor` enforces `limit`. The iterator would miscount, because a batch shrinks if one of its records is
+  // removed after the batch was yielded.
   return new BatchIterator(read, limit === 0 ? 0 : Infinity, follow, signal);
 }
 
@@ -78,10 +82,10 @@ class FeedCursor {
   readonly #names = new Map<number, string>();
   #position = 0;
   #left: number;
-  /** The bytes spent on records that the filter has rejected. */
+  /** The work spent on records that the filter has rejected, in the units of `RECORD_COST`. */
   #passedBytes = 0;
   #hasGivenUp = false;
-  /** Whether `onCaughtUp` was called since the last record or gap. */
+  /** Whether the caller's `onCaughtUp` was called since the caller last got a record or a report of missed ones. */
   #hasToldCaughtUp = false;
   #watch: IndexWatch | undefined;
 
@@ -99,7 +103,8 @@ class FeedCursor {
     const { from, to, follow, signal } = this.#settings;
     const forget = follow ? interruptAtEnd(this.#context.closing, signal, this.#halt) : undefined;
     try {
-      // `from: 'next'` fails in an outage. If it waited, it would start after the records committed during the wait.
+      // A read that starts at the feed's end (`from: 'next'`) fails in an outage, even with `follow`. If it waited, it
+      // would skip the records committed during the wait.
       this.#position = await this.#persist(() => this.#start(), follow && from !== 'next');
       while (this.#left > 0 && this.#position < to && !this.#hasGivenUp) {
         const end = await this.#persist(() => this.#lookForEnd());
@@ -170,7 +175,7 @@ class FeedCursor {
     await this.#missed?.beginAtPosition(this.#feed);
     const end = from === 0 ? 0 : await index.end();
     // `from` lies beyond the end, unless a lagging standby gave that end. Asking for the page at `from` tells the two
-    // apart, because such a standby then reports an outage.
+    // apart, because the call fails as in an outage if the standby has yet to replay that position.
     if (from <= end || (await index.pages(from, 1)).nextPosition > from) return from;
     throw outOfRange(indexNameOf(this.#feed.name), from, end);
   }

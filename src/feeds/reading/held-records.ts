@@ -90,8 +90,8 @@ export class HeldRecords {
   }
 
   add(slot: number, strand: number, offset: number, epoch: number, source: DataView, place: RecordContent): void {
-    // After a flush, a run repeats records that the memtable has supplied. Storing them twice could take more slabs
-    // than an address can number.
+    // If a flush happens during the load, a run may supply records that already came from the memtable. Storing them
+    // twice could take more slabs than the high bits of an address can count.
     if (this.#addresses[slot] !== 0) return;
     const bytes = contentBytes(place);
     if (this.filter?.admits(source, place) === false) {

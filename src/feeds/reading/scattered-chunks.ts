@@ -2,7 +2,7 @@
  * Reads the wanted chunks of many runs, with one request for chunks that lie close together in an object. A *part* is
  * the range of offsets that is wanted from a run, and a *piece* is one span to read for a part. Data that later windows
  * will want goes to the spill, either as *rows* of single records or as *blocks*, which here are aligned ranges of a
- * remote object.
+ * *remote* object, one in a bucket such as S3.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, Slicer, sorted, visit } from '../../base/slices.ts';
@@ -25,7 +25,7 @@ import { BLOCK_BYTES, blocksOf, SPAN_OFFSETS_MAX, type Spill } from '../spill/sp
 
 /**
  * A read of a local file may include this many unwanted bytes for each wanted byte. A remote request may include any
- * number, because the request costs more than the bytes.
+ * number, because a second request would cost more than the unwanted bytes.
  */
 const LOCAL_GAP_SHARE = 0.25;
 const UNDER_WAY_BYTES: number = 4 * MIB;
@@ -113,8 +113,9 @@ export class ScatteredChunks<Part extends RunPart> {
       const { run, from, to } = part;
       if (!this.#taker.wants(part, from, to)) continue;
       const isWanted = from <= run.firstOffset && to >= run.nextOffset && run.byteLength <= REQUEST_BYTES_MAX;
-      // Use the threshold for a directory even in a bucket, because scattered parts are then read from the spill's
-      // file.
+      // A small run is read whole, which saves finding out where its chunks lie. The size limit for that is lower in a
+      // directory than in a bucket. The lower one applies to both here, because scattered parts of a remote object are
+      // read from the spill's local file.
       if ((isWanted || isSmall(run, 'directory')) && run.chunks <= PIECE_CHUNKS_MAX) {
         pieces.push({ part, span: wholeSpan(run) });
         continue;
@@ -146,7 +147,10 @@ export class ScatteredChunks<Part extends RunPart> {
     return left;
   }
 
-  /** Counts work, and returns a pause that all concurrent reads share. If one went on, the event loop could not run. */
+  /**
+   * Counts work, and returns a pause that all concurrent reads share. A read that did not wait with the others would
+   * keep the event loop from running.
+   */
   #pause(work: number): Promise<void> | undefined {
     return (this.#paused = this.#slicer.spend(work) ?? this.#paused);
   }
@@ -169,7 +173,7 @@ export class ScatteredChunks<Part extends RunPart> {
 
   /**
    * Copies blocks of a remote object into the spill, if only scattered parts of them are wanted for now. The reader
-   * would otherwise take a request for each part, or fetch the same gaps for each window.
+   * would otherwise take a request for each part, or fetch the unwanted bytes between the parts again for each window.
    */
   async #copyBlocks(run: FoundRun, pieces: readonly Piece<Part>[]): Promise<void> {
     const { segments, spill } = this.#source;
@@ -183,8 +187,8 @@ export class ScatteredChunks<Part extends RunPart> {
         wantedBytes += end - Math.max(span.position, block * BLOCK_BYTES);
       }
     }
-    // An object's first block stays in the object store's cache, so a copy is not worth a request for the object's
-    // size.
+    // Copy nothing if only the object's first block is needed. The cache in front of the object store keeps that block,
+    // and copying would cost a request for the object's size.
     if (end <= BLOCK_BYTES) return;
     if (wantedBytes >= DENSE_SHARE * ((missing.size - 1) * BLOCK_BYTES + ((end - 1) % BLOCK_BYTES))) return;
     const size = await this.#source.objectSize(run.objectKey);
@@ -265,7 +269,10 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 }
 
-/** Whether the span has more offsets left than this window takes, so that at least two more windows would read it. */
+/**
+ * Whether the span has more offsets after the part than the part has. At this window's pace, at least two more windows
+ * would then read the span.
+ */
 function isWorthSpilling({ part, span }: Piece<RunPart>): boolean {
   return span.nextOffset - part.to > part.to - part.from && span.nextOffset - span.firstOffset <= SPAN_OFFSETS_MAX;
 }

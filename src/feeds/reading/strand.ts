@@ -12,7 +12,7 @@ export class Strand {
   readonly index: number;
   readonly streamId: number;
   readonly epoch: number;
-  /** The loader has yet to find the runs for the offsets [`from`, `to`). */
+  /** The offsets [`from`, `to`) are those whose runs have yet to be looked up while the window loads. */
   from: number;
   to: number;
   /** The stream's log start in the coordinator's latest answer, or `Infinity` if the stream is deleted. */
@@ -23,13 +23,17 @@ export class Strand {
   storedEnd: number = 0;
   /** Whether one of the runs found has offsets without a record, as after key compaction. */
   hasGaps: boolean = false;
-  /** The offsets of the stream's expiry markers. They are loaded only for a consumer, which must be told of them. */
+  /**
+   * The offsets of the stream's expiry markers. They are loaded only for a consumer, which must be told of the expired
+   * tombstones that it has missed.
+   */
   expired: readonly number[] = NONE;
   /** Whether the stream's epoch has changed since the coordinator's first answer, which means that it was truncated. */
   isTruncated: boolean = false;
   /**
-   * The values of `removals.trims.now()` and `looksOf` when `logStart` was last known to be current. A later trim of
-   * the stream, or a later poll for the changes of other processes, puts `logStart` in doubt.
+   * Two counters of the store, as they stood when `logStart` was last known to be current. `trimsSeen` counts the trims
+   * and deletions of streams that this process has noted, and `looksSeen` its polls for what other processes have
+   * changed. After a later trim of this stream, or any later poll, `logStart` may be outdated.
    */
   trimsSeen: number = 0;
   looksSeen: number = 0;

@@ -22,7 +22,9 @@ import type { Spill } from '../spill/spill.ts';
 
 /** The most runs that one query to the coordinator may return, over all of its strands. */
 const ANSWER_RUNS_MAX = 4_096;
-/** The loader collects about this many parts of runs before it reads them. */
+/**
+ * A *part* is a range of offsets that is wanted from one run. The loader collects about this many before it reads them.
+ */
 const PARTS_MAX: number = 2 ** 15;
 /** The most offsets of one stream that are copied from the memtable without a chance to pause. */
 const OFFSETS_AT_ONCE = 2_048;

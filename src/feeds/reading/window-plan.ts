@@ -21,7 +21,7 @@ export class WindowPlan {
   slots: number = 0;
   /** The position at which the next window begins. */
   nextPosition: number;
-  /** Whether the index returned fewer bytes than were requested, which means that the plan has reached its end. */
+  /** Whether the index returned fewer bytes than were requested, which means that it had no more pages to give. */
   isShort: boolean = false;
   /**
    * The *holes*, which are gaps that the index records as lost. Each takes three numbers: the slot that follows it, its

@@ -12,7 +12,8 @@ const BYTES_FIRST: number = MIB;
 const WINDOW_BYTES_MAX: number = 32 * MIB;
 const GROWTH = 16;
 /**
- * A window is planned to fill only this share of its byte limit, because one that overflows drops half of its records.
+ * A window is planned to fill only this share of its byte limit, because one that exceeds the limit is cut to half of
+ * it, and the next window must load the dropped records again.
  */
 const FILL = 0.85;
 

@@ -1,11 +1,13 @@
 /**
  * Remembers what a feed had already lost when a reader began at its oldest record. The reader has not missed those
  * records, although their positions lie all over the feed. The store keeps no time of a removal, and a log of removals
- * would need a new format, so the reader tells old losses from new ones in two ways:
- * - For each stream it notes a log start from before its first record, and offsets below that count as lost earlier. A
- *   sole writer knows which streams it has trimmed since, so it can note each log start when it meets the stream. Where
- *   other processes write, the reader takes a *survey*, which fetches the log starts of all the feed's streams.
- * - A gap in the index counts as old while its page is still in an object that held the index when the reader began.
+ * would need a new storage format, so the reader tells old losses from new ones in two ways:
+ * - For each stream, the reader notes the log start as it was before the reader returned any record. Offsets below that
+ *   count as lost earlier. If only this process writes, it knows which streams were trimmed since the reader began, so
+ *   the log start of any other stream can be noted when a window first includes that stream. Where other processes
+ *   write, the reader takes a *survey*, which fetches the log starts of all the feed's streams.
+ * - A gap in the index counts as old while its page is still in an object that held the index when the reader began,
+ *   because pruning writes its gaps into new objects.
  */
 import { PAGE_RUNS } from '../../coordinator/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
@@ -79,7 +81,8 @@ export class EarlierLosses {
   }
 
   /**
-   * Takes the survey, once. It is needed only where other processes write, because their trims are not in `removals`.
+   * Takes the survey, once. It is needed only where other processes write, because this process does not learn of each
+   * of their trims.
    */
   async survey(): Promise<void> {
     if (this.#context.watcher === undefined || this.#surveyedTo > 0) return;
@@ -95,7 +98,8 @@ export class EarlierLosses {
     if (logStart === Infinity && streamId < this.#surveyedTo) return Infinity;
     const { watcher, removals } = this.#context;
     if (watcher === undefined ? removals.trims.hasChangedSince(streamId, this.#trimsSeen) : hasDelivered) return 0;
-    // The coordinator gave no log start to note: the stream is deleted, or the window was shortened before its lookup.
+    // The coordinator gave no log start to note: the stream is deleted, or the strand was never looked up, because the
+    // window was cut short before it.
     if (storedEpoch < 0) return logStart;
     if (this.#logStarts.size >= STREAMS_MAX) return 0;
     this.#logStarts.set(streamId, logStart);

@@ -33,7 +33,10 @@ export class MissedRecords {
    */
   #hasNamedStart: boolean;
   readonly #indexId: number;
-  /** When the consumer began at the oldest record. The coordinator keeps this time in the consumer's *start marker*. */
+  /**
+   * The time at which the consumer began at the oldest record. The coordinator stores it for the consumer's later
+   * reads.
+   */
   #startedAt: number | undefined;
   #hasDelivered = false;
   #earlier: EarlierLosses | undefined;
@@ -75,8 +78,8 @@ export class MissedRecords {
   }
 
   /**
-   * Called when the reader begins at a position. If it resumes a client's earlier read, what was lost before that
-   * client began still does not count as missed.
+   * Called when the reader begins at a position. With `feed.reading`, it continues an HTTP client's earlier read, which
+   * began at the oldest record. What was lost before that first read still does not count as missed.
    */
   async beginAtPosition(feed: KnownFeed): Promise<void> {
     if (feed.reading === undefined) return;
@@ -86,8 +89,9 @@ export class MissedRecords {
   }
 
   /**
-   * Called when the reader has loaded a window that begins at `position`. `isLast` tells whether that window completes
-   * the read, in which case the log starts of other streams are not needed.
+   * Called when the reader has loaded a window that begins at `position`. To tell earlier losses from new ones in later
+   * windows, `survey` first fetches the log starts of all the feed's streams. That is skipped if `isLast` says that
+   * this window completes the read.
    */
   async enter(window: WindowLosses, position: number, isLast: () => boolean): Promise<void> {
     if (this.#earlier !== undefined && position < this.#earlier.end) {

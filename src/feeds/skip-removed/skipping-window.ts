@@ -1,7 +1,7 @@
 /**
  * This is where a feed skips removed records. A window hands out its records in the order of their positions, and
- * leaves out those below their stream's log start. The loader has already left out the records that were gone when it
- * ran.
+ * leaves out those below their stream's log start. Records that were already gone when the window was loaded are not in
+ * it.
  *
  * The application may take long over a window, so each record is first checked against removals since the load. After a
  * possible trim, the window asks the coordinator for the log start again. After a truncation or a key compaction, the
@@ -36,8 +36,8 @@ export class SkippingWindow {
   /** The first slot that has been neither handed out nor skipped. */
   slot: number = 0;
   /**
-   * Reports the gap before each record. The getter `length` calls it, except for a batch's first record: the cursor
-   * does that.
+   * Tells the application of the records that it has missed before each record. The getter `length` calls it for all
+   * but a batch's first record. For that one, the reader's loop calls it before it yields the batch.
    */
   missed: MissedRecords | undefined;
   readonly #context: StreamContext;
@@ -91,7 +91,10 @@ export class SkippingWindow {
     return this.missed?.admits(slot) === false ? taken : this.#batch.length;
   }
 
-  /** The iterator calls this to shorten a batch to the read's limit. `prepare` has already done that. */
+  /**
+   * The read's iterator calls this to cut a batch down to the number of records that the read still wants. Nothing is
+   * cut here, because `prepare` has already applied that limit.
+   */
   first(): this {
     return this;
   }
@@ -139,8 +142,9 @@ export class SkippingWindow {
       if (doubted.size > 0) {
         this.#preparedAt = -1;
         await recheck(this.#context, [...doubted]);
-        // Note the count of polls after the answer. The query may take longer than the interval between two polls, and
-        // a count from before it would put the strand in doubt again at once.
+        // `looksOf` counts this process's polls for changes by other processes, and each new poll makes a strand need
+        // another `recheck`. Take the count after the answer. The query may outlast the interval between two polls, so
+        // a count from before it could already be outdated.
         for (const slot of this.#batch) this.#strandAt(slot).looksSeen = looksOf(this.#context);
         this.#batch = this.#batch.filter((slot) => this.held.offset(slot) >= this.#strandAt(slot).logStart);
         if (this.#batch.length === 0) continue;
@@ -192,8 +196,8 @@ export class SkippingWindow {
   }
 
   /**
-   * Whether the record must be loaded again, because no metadata tells which records a truncation or key compaction has
-   * left.
+   * Whether a truncation or a key compaction may have removed the record since the load. It must then be loaded again,
+   * because the log start does not show such removals.
    */
   #needsLoading(slot: number, { streamId, isTruncated }: Strand): boolean {
     if (isTruncated || this.#context.removals.truncations.hasChangedSince(streamId, this.#truncationsSeen)) return true;

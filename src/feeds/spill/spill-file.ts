@@ -2,8 +2,9 @@
  * The spill's storage: bytes that are appended once and read in small ranges. The newest bytes stay in memory, and the
  * rest go to a temporary file without a name. Callers verify the checksums of what they read.
  *
- * The file is encrypted with a key that exists only in memory. Otherwise `deletionDeadline` would require erasing
- * records from it, and a reader does not learn when another process erases a record.
+ * The file is encrypted with a key that exists only in memory. A stream's option `deletionDeadline` promises that
+ * removed records vanish from every file within that time. Unencrypted records would have to be erased from this file
+ * too, but a reader does not learn when another process removes them.
  */
 import type { Cipheriv, KeyObject } from 'node:crypto';
 import { crypto } from '../../base/built-ins.ts';

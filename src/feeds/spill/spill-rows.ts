@@ -14,7 +14,8 @@ import type { ChunkSpan } from '../../read/plan.ts';
 
 /**
  * The byte positions of a row's fields. `content` is the record's key, headers and value. No flag marks compression:
- * the content is compressed if it is shorter than `keyWord` and `valueBytes` imply.
+ * the content is compressed if it is shorter than the sum of `valueBytes` and the length of key and headers, which
+ * `keyWord` encodes.
  */
 const ROW = { checksum: 0, epoch: 4, timestamp: 8, keyWord: 16, valueBytes: 20, content: 24 } as const;
 const COMPRESSED_BYTES_MIN = 192;
@@ -101,8 +102,8 @@ export function visitRows({ bytes, lengths }: Rows, firstOffset: number, take: R
 }
 
 /**
- * A simple hash, because most rows are too short to repay a call of XXH64. Each step is a bijection, so a change of any
- * single word changes the result.
+ * A simple hash, because for rows as short as most are, calling the store's usual checksum, XXH64, would be slower.
+ * Each step is a bijection, so a change of any single word changes the result.
  */
 function checksumOf(view: DataView, start: number, length: number): number {
   const end = start + length;

@@ -7,11 +7,12 @@
  * each record, and later windows read exactly their rows. The spill also keeps *blocks*, which here are aligned ranges
  * of remote objects.
  *
- * Both are found by object key and byte position. Objects never change, so the spill needs no invalidation, and serves
- * successive HTTP requests without a cursor on the server. It may drop everything at any time, and readers then fetch
- * from the objects again.
+ * Rows and blocks are found by object key and byte position. Objects never change, so the spill needs no invalidation,
+ * and any read can use what an earlier one has stored, such as the read for a client's previous HTTP request. It may
+ * drop everything at any time, and readers then fetch from the objects again.
  *
- * The file takes the fetched records and 24 bytes for each. Memory takes 2 bytes for each offset and 128 for each span.
+ * The spill's file takes the fetched records and 24 bytes for each. Memory takes 2 bytes for each offset and 128 for
+ * each span.
  */
 import { onAbort } from '../../base/abort-listeners.ts';
 import { messageOf } from '../../base/any-error.ts';
@@ -24,16 +25,20 @@ import type { ByteRange, ChunkSpan } from '../../read/plan.ts';
 import { SpillFile } from './spill-file.ts';
 import { type RecordTaker, type Rows, TOO_LONG, visitRows } from './spill-rows.ts';
 
-/** The same size as in the object store's block cache, which rounds every request to whole blocks. */
+/** The cache in front of the object store fetches aligned ranges of this size, so the spill's blocks match them. */
 export const BLOCK_BYTES: number = 256 * KIB;
 const FILE_BYTES_MAX: number = 16 * GIB;
 const MEMORY_BYTES_MAX: number = 2 ** 26;
-/** The estimated memory for the bookkeeping of one span, without its row lengths. An object counts four times this. */
+/**
+ * The estimated memory for the bookkeeping of one span, without its row lengths. The bookkeeping of one object is
+ * estimated at four times this.
+ */
 const ENTRY_BYTES = 128;
 /** A span that covers more offsets than this is not spilled. */
 export const SPAN_OFFSETS_MAX: number = 2 ** 16;
 /**
- * A full spill that readers hardly use is dropped once the bytes that it has refused exceed this multiple of its size.
+ * A full spill is dropped once the bytes that `admits` has refused exceed this multiple of the file's size. This makes
+ * room if readers no longer use what the spill holds.
  */
 const REFUSED_TIMES = 8;
 /**
@@ -95,9 +100,10 @@ export class Spill {
   }
 
   /**
-   * Whether the spill takes more data now. `bytes` is what the caller must fetch again if it does not. A full spill
-   * evicts nothing: readers cycle through their streams, so the oldest data is just what they need next. Instead the
-   * spill starts over once it has served half of its size, or has refused too much.
+   * Whether the spill takes more data now. `bytes` is the size of the data, which later windows must fetch again if it
+   * is refused. A full spill evicts nothing: readers cycle through their streams, so the oldest data is just what they
+   * need next. Instead the spill starts over empty once readers have read half as many bytes from it as it holds, or it
+   * has refused more than `REFUSED_TIMES` its size.
    */
   admits(bytes: number): boolean {
     const { closing, clock } = this.#source;

@@ -1,16 +1,17 @@
 /**
  * Checks that a directory still continues what a reader has loaded from it.
  *
- * Open files outlive their directory, and a restore can keep the store's id and numbers its manifest from 1. So each
- * poll makes these checks, whose cost does not grow with the store. A reader that fails one never reads the files
- * again.
+ * A replaced directory is easy to miss: open files stay readable after their deletion, and a restored backup can have
+ * the same store id, while its manifest's number starts again at 1. So each poll makes these checks, whose cost does
+ * not grow with the store. A reader that fails one never reads the files again.
  *
- * - `STORE` has the same inode, birth time and store id, before and after files are opened by name (`holdDirectory`).
- *   This finds a restore, a copy or another store at the path.
+ * - The file `STORE`, which holds the store's id, has the same inode, birth time and id as when the reader opened the
+ *   store. `holdDirectory` checks this before and after other files are opened by name. This finds a restore, a copy or
+ *   another store at the path.
  * - The number in `CURRENT` has not fallen, and the log's name leads to a file of the same size as the open log. This
  *   finds a manifest whose files were replaced.
- * - If the number in `CURRENT` has risen, `CURRENT` has another inode or birth time, or the old log is gone. This finds
- *   a later snapshot that was copied over the files. It is skipped where files have no birth time.
+ * - If the number in `CURRENT` has risen, then either `CURRENT` is a new file (by inode or birth time) or the old log
+ *   is gone. This finds a later snapshot that was copied over the files. It is skipped where files have no birth time.
  * - The log still has the checksum of the last block that was applied. This finds a manifest that was overwritten.
  * - Each WAL file still has the last block that was read from it, unless the next pass finds that block's flush
  *   (`LaneFollower.isReplaced`). This finds an older WAL under the same manifest.
@@ -61,9 +62,10 @@ export function checkContinuity(place: ManifestPlace, loaded: FollowedManifest, 
 }
 
 /**
- * Whether a copy, and not a writer, has raised the number in `CURRENT`. A writer renames a new file to `CURRENT` and
- * then removes the old log, whereas a copy overwrites the file and leaves the log. The birth time must match too,
- * because some mounts derive the inode from the path.
+ * Whether the number in `CURRENT` has risen because a later manifest was copied over the files, and not through a
+ * writer. A writer renames a new file to `CURRENT` and then removes the old log, whereas a copy overwrites the file and
+ * leaves the log. The same inode alone does not prove that `CURRENT` is the same file, because some mounts derive the
+ * inode from the path. So the birth time must match too.
  */
 function isOverwritten(place: ManifestPlace, { current, logHandle }: FollowedManifest): boolean {
   const { inode, birth } = identifyCurrent(place);

@@ -1,7 +1,7 @@
 /**
  * Tells the reader of a store without a WAL how much of the manifest's log is on disk. Only the last block can be in
  * doubt, because the writer syncs each block before it writes the next. To leave out exactly that block, this file
- * limits reading to one byte less than the log's size.
+ * limits reading to one byte less than the log's size, which makes the block look torn.
  */
 import { messageOf } from '../../base/any-error.ts';
 import type { FileHandle } from '../../base/file-system.ts';
@@ -28,8 +28,8 @@ export class DurableLog {
     const loaded = await this.#loadOrLimit(place);
     if (typeof loaded !== 'number') return loaded;
     return loadManifest(place, 'read', loaded).catch((error: unknown) => {
-      // A writer has recovered and closed the store meanwhile. A closed log that ends early counts as corrupt, so the
-      // whole log is loaded.
+      // Since the first load, a writer has opened and closed the store. Closing records where the log ends, and a load
+      // that stops before that end reports corruption. So the whole log is loaded.
       if (isMillraceError(error, 'ERR_MILLRACE_MANIFEST_CORRUPT')) return loadManifest(place, 'read');
       throw error;
     });
@@ -52,7 +52,8 @@ export class DurableLog {
     const size = replay.end.position;
     if (replay.isEndSynced) return loaded;
     if (await this.#sync(logHandle, size)) {
-      // A sync does not report a failure from before this process opened the file, so the disk itself is compared.
+      // A sync does not report a failure from before this process opened the file, so the last block is also read
+      // directly from the disk and compared with the page cache.
       if (!(await isOnlyCached(this.#fileSystem, logHandle, replay.lastBlock, size))) return loaded;
       this.#fail(logHandle, size, 'it is only in the page cache');
     }

@@ -30,8 +30,8 @@ import { checkSpareHeap, fitsTwice } from '../../coordinator/state/stream-limit.
 const PASSES_MAX = 3;
 
 /**
- * Follows the WAL, which has the records that the manifest lacks. It keeps errors in reading the WAL and reports them
- * itself, so they do not fail a poll.
+ * Follows the WAL, which has the records that the manifest lacks. An error in reading the WAL does not fail a poll. The
+ * implementation keeps it, and makes reads of records fail if it persists.
  */
 export interface LogFollower {
   /** Reads the WAL's blocks that come after the flushed slot generations, without showing them yet. */
@@ -50,7 +50,7 @@ export interface LogFollower {
 }
 
 /**
- * As `openEmbeddedCoordinator`, for the manifest of another process. If there is no manifest, it rejects with
+ * Opens a read-only coordinator over the manifest that another process writes. If there is no manifest, it rejects with
  * `ERR_MILLRACE_STORE_NOT_FOUND`. With `isDiskless`, the store has no WAL, so the reader syncs commits before it shows
  * them.
  */
@@ -108,7 +108,8 @@ export class FollowingLedger implements Ledger {
   async followLog(log: LogFollower): Promise<void> {
     this.#log = log;
     await this.#showLog();
-    // This refresh finds any flush since the manifest was loaded, and tells a race with the writer from corruption.
+    // This refresh finds any flush since the manifest was loaded. It also reads the WAL again, which shows whether a
+    // fault in the first read was a race with the writer or is corruption.
     await this.refresh();
   }
 
@@ -221,7 +222,7 @@ export class FollowingLedger implements Ledger {
 
   /**
    * Makes new queries wait. A caller combines a query's answer with what the WAL's copy shows, so callers that have
-   * just got an answer are given one turn of the event loop to do that before either changes.
+   * just got an answer are given one turn of the event loop to do that before the state or the copy changes.
    */
   async #shut(): Promise<void> {
     await this.#gate.shut();
@@ -260,7 +261,8 @@ export class FollowingLedger implements Ledger {
     const whileLoading = (): void => (isTight ? checkSpareHeap(heapBytes) : undefined);
     try {
       const loaded = await load({ ...this.#place, whileLoading }, this.#durable);
-      // The new state keeps calling `whileLoading` as it grows later, when that check must no longer apply.
+      // The new state calls `whileLoading` whenever it grows, even after the load. Turn off the check for spare heap,
+      // which is meant only for the load of a second state.
       isTight = false;
       if (this.#log !== undefined) await this.#shut();
       this.#loaded = loaded;

@@ -26,7 +26,10 @@ const FRAMES_AT_ONCE = 256;
  */
 export type Admit = (header: FrameHeader, slotGeneration: number) => number | undefined;
 
-/** Computes log positions as if every slot generation filled its slot, because a reader may not see where each ends. */
+/**
+ * Computes log positions as if every slot generation filled its slot, because a reader may never read the last blocks
+ * of one that is flushed, and so cannot know its true length.
+ */
 class SlotPositions extends LogPositions {
   readonly #slotBytes: number;
   readonly #first: number;

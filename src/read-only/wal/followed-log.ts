@@ -5,8 +5,8 @@
  * the same stop repeats for `PASSES_TO_FAIL` passes, every read throws `failure` until a pass has no stop. Polls and
  * `open` do not throw it, so that `verify` can still describe the corruption.
  *
- * A lane's files are opened again when their folder changes, as after a salvage or a change of *geometry* (the number
- * and size of the slots).
+ * A lane's files are opened again when their folder changes, as when the writer has replaced corrupt files or changed
+ * the *geometry* (the number and size of the slots).
  */
 import { dirname } from 'node:path';
 import { messageOf } from '../../base/any-error.ts';
@@ -28,8 +28,8 @@ import { walFailure } from './wal-failure.ts';
 
 /**
  * A race with the writer cannot stop this many passes in a row for the same reason. The first pass may read a slot
- * before the writer fills it. The second finds the missed block, unless the writer has reused the slot by then. In that
- * case the slot was flushed, and the third pass finds the flush in the manifest.
+ * before the writer fills it. The second finds the block that the first was too early for, unless the writer has reused
+ * the slot by then. In that case the slot was flushed, and the third pass finds the flush in the manifest.
  */
 const PASSES_TO_FAIL = 3;
 
@@ -107,8 +107,8 @@ export class FollowedLog implements LogFollower {
   };
 
   async show(state: State, isReloaded: boolean): Promise<boolean> {
-    // Flushed slot generations are released first, in all lanes without a pause, because their frames are older than
-    // what the manifest now says.
+    // Flushed slot generations are released first, in all lanes without a pause, because the manifest may already have
+    // later changes to their streams, which a read must not combine with the outdated frames.
     const released = [...this.#lanes].flatMap(([number, lane]) => {
       const flushed = state.lanes.get(number) ?? NOTHING_FLUSHED;
       return flushed.slotSequence > lane.blocks.flushed.slotSequence ? [lane.release(flushed)] : [];

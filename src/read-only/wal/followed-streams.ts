@@ -1,9 +1,10 @@
 /**
  * What a read-only store knows of its streams beyond the manifest: their lanes, ends and truncations.
  *
- * A read in progress (a *cursor*) learns of a truncation from its frame, as it does in the writer. If the frame was
+ * A read in progress (a *cursor*) learns of a truncation from the truncation's frame in the WAL. If the frame was
  * flushed before the reader indexed it, the truncation is *missed*: only the stream's epoch in the manifest shows it.
- * For streams that are being read, `findMissedTruncation` then searches the segments for its offset.
+ * For streams that are being read, `findMissedTruncation` then searches the segments for the offset at which the stream
+ * was cut.
  */
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { type Sliced, Slicer, visit } from '../../base/slices.ts';
@@ -26,7 +27,9 @@ import { tailInMemory } from '../../stream/tail-in-memory.ts';
 
 /** Milliseconds that the search for a missed truncation may take. The store's reads wait for it. */
 const SEARCH_TIME = 5_000;
-/** What checking one flushed stream counts towards a slice of work. */
+/**
+ * The rough cost in microseconds of checking one flushed stream. Such costs are added up to decide when a slice ends.
+ */
 const FLUSHED_STREAM_WORK = 0.5;
 
 /** A stream with unflushed frames, which all lie in one lane. */
@@ -87,7 +90,7 @@ export class FollowedStreams {
       if (held === undefined || held.slotGeneration > held.lane.blocks.flushed.slotSequence) return;
       const { nextOffset = Infinity, epoch = 0 } = state.streams.get(streamId) ?? {};
       // If the flushed stream ends before the records that were shown here, the writer's recovery has lost them. Their
-      // offsets will be used again, so cursors are told as of a truncation.
+      // offsets will be used again, so cursors are told that the stream was truncated there.
       if (nextOffset < held.nextOffset && epoch === this.epochOf(streamId))
         this.#truncate(streamId, { nextOffset, epoch });
       this.#held.delete(streamId);
@@ -171,8 +174,9 @@ export class FollowedStreams {
 
   #forgetTruncations(streamId: number): void {
     if (this.#inUse.has(streamId) || this.#held.has(streamId)) return;
-    // A feed's reader may be looking up records with what it learned before these truncations were flushed. Noting the
-    // stream again tells it of them, although they are dropped here.
+    // A read of a feed does not put its streams in `#inUse`. It may hold runs that it looked up before these
+    // truncations were flushed, and once they are dropped, it cannot tell which offsets of those runs were cut off.
+    // Noting the stream as truncated again makes it reload its records.
     if (this.truncations.since(streamId, Infinity).count > 0) this.removals.truncations.note(streamId);
     this.truncations.drop(streamId);
   }
@@ -220,8 +224,8 @@ interface MissedTruncationSources {
  * Finds the offset at which a stream was truncated: the first offset whose record has a later epoch than `epoch`, or
  * else the stream's end. The manifest keeps only the highest epoch of each run, so this bisects the run in its segment.
  *
- * If records are compacted away or cannot be read in time, it returns a lower offset. A read may then fail needlessly
- * with `ERR_MILLRACE_STREAM_TRUNCATED`, but it never continues over replaced records.
+ * If records are compacted away or cannot be read in time, the result may be lower than the true offset. A read may
+ * then fail needlessly with `ERR_MILLRACE_STREAM_TRUNCATED`, but it never continues over replaced records.
  */
 async function findMissedTruncation(
   { segments, timers }: MissedTruncationSources,

@@ -7,8 +7,8 @@
  * After a failed sync, the reader leaves the lane alone, and reads fail, until that slot generation is flushed.
  *
  * On Linux, a reader that has the file open also gets the error of the writer's failed sync, and so leaves that write
- * out. A reader that opens the file later relies on direct I/O: WAL writes bypass the page cache, and in a directory
- * without a WAL, `DurableLog` compares the last commit with the disk.
+ * out. A reader that opens the file after the failure gets no error. It relies on the WAL being written with direct
+ * I/O, which leaves nothing in the page cache that is not on disk.
  */
 import { join } from 'node:path';
 import { bytesEqual, PAGE_BYTES, viewOf } from '../../base/bytes.ts';
@@ -207,7 +207,8 @@ export class LaneFollower {
   }
 
   /**
-   * Throws unless the file is whole and belongs to this slot of this store. Otherwise it would look like the log's end.
+   * Throws unless the file is whole and belongs to this slot of this store. Without this check, a wrong or cut-off file
+   * would be mistaken for the end of the log.
    */
   #checkHeader(file: FileHandle, slotIndex: number): void {
     const page = new Uint8Array(PAGE_BYTES);

@@ -92,8 +92,8 @@ export class LiveLane {
     const files = await this.open();
     if (!scans) return;
     for (const { file, copy } of files) await copy.load(file, flushed.slotSequence);
-    // The next file in turn may look erased or flushed only because the header of its first block is corrupt. So it is
-    // loaded again without trusting that header.
+    // The file for the slot generation after `last` may look erased or flushed only because the header of its first
+    // block is corrupt. So it is loaded again without trusting that header.
     const last = Math.max(flushed.slotSequence, ...this.slots.map(({ slotGeneration }) => slotGeneration));
     const { file, copy } = files[slotIndexOf(this.geometry, last + 1)] as OpenSlot;
     if (copy.blocks.length === 0) await copy.load(file, flushed.slotSequence, false);
@@ -167,7 +167,8 @@ export class LiveLane {
     try {
       const page = new Uint8Array(PAGE_BYTES);
       file.readSync(page, 0, PAGE_BYTES, 0);
-      // The size is taken after the header, because the file may be growing.
+      // The header records a size that the file must have at least. The writer may be growing the file, so a size
+      // measured before the header was read could be too small.
       const facts = headerFacts(page, file.sizeSync(), { ...this.#place, geometry }, index);
       const isKnown = await copy.scan(file, flushed.slotSequence).then(
         () => copy.blocks.every(({ version }) => version <= BLOCK_VERSION_MAX),

@@ -3,13 +3,14 @@
  *
  * The copy is the *image*. The *chain* is the series of valid blocks from the start of the file, and *strays* are valid
  * blocks after a gap in it. The image has every block uncompressed, at the position that it had in the writer's ring.
- * One *write* of the writer may store several blocks. In the file, each follows directly on the one before, so
- * compressed blocks may lie earlier than in the image. The next write begins at its position in the ring again.
+ * One *write* of the writer may store several blocks. In the file, each follows directly on the one before, so the
+ * blocks after a compressed one may lie earlier than in the image. The next write begins at its position in the ring
+ * again.
  *
  * A poll reads only as far as the first invalid block. If the chain stays stuck there, the reader searches the rest of
- * the file for a later write. The writer begins a write only after the one before is durable, so that proves the block
- * corrupt and not torn. A block without a readable header looks like the end of the log to a running reader, until the
- * writer begins the next file or flushes.
+ * the file for a later write. The writer begins a write only after the one before is durable, so a later write proves
+ * that the invalid block is corrupt and not torn. A block without a readable header does not start this search. To a
+ * reader that is already polling, it looks like the end of the log until the writer begins the next file or flushes.
  */
 import { viewOf } from '../../base/bytes.ts';
 import type { FileHandle } from '../../base/file-system.ts';
@@ -102,7 +103,10 @@ export class LiveSlot {
     return this.#chain[0]?.slotSequence ?? -1;
   }
 
-  /** Whether the chain has ended at an invalid block in two calls of `advance` in a row, longer than a write takes. */
+  /**
+   * Whether the chain has ended at an invalid block in two calls of `advance` in a row. A block that was only being
+   * written would normally be complete by the second call.
+   */
   get isStuck(): boolean {
     return this.#stalls > 1;
   }
@@ -176,7 +180,7 @@ export class LiveSlot {
       this.#end += blockBytes(block.payloadBytes);
       this.#storedEnd = stored.position + blockBytes(stored.payloadBytes);
       this.#strays = [];
-      // Reading a block costs about twice as much as checking it.
+      // Yield the work done, which decides when the slice ends. Reading the block is twice the work of checking it.
       yield 3 * checkingWork(block);
     }
     if (this.#hasMetInvalid && this.#chain.length === known) this.#stalls = stalls + 1;

@@ -1,7 +1,7 @@
 /**
  * Recycles the buffers into which a reader copies slots. While the writer fills slot after slot, the buffer of a
- * flushed slot generation is reused for the next. Allocating a buffer each time would make V8 start a full garbage
- * collection for every second one, even if the others are freed.
+ * flushed slot generation is reused for the next. With a new buffer each time, every second allocation would make V8
+ * start a full garbage collection, even if the earlier buffers had been freed.
  */
 import { releaseMemory } from '../../base/release-memory.ts';
 import { MIB } from '../../limits/limits.ts';
