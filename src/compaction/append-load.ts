@@ -4,7 +4,10 @@ import type { Clock } from '../base/clock.ts';
 import { MIB } from '../limits/limits.ts';
 import type { RunSummary } from '../record/run.ts';
 
-/** The load is high above this rate for each core but one. Packing at this rate takes about an eighth of a core. */
+/**
+ * The load counts as high when appends exceed this rate times the number of cores, leaving out one core. Packing data
+ * at this rate takes about an eighth of a core.
+ */
 const CORE_BYTES_PER_SECOND: number = 8 * MIB;
 /** Each record counts as this many bytes more than its size, because tiny records take CPU time too. */
 const RECORD_BYTES = 32;

@@ -10,9 +10,12 @@ const REQUEST_OPTIONS: ReadonlySet<string> = new Set(['stream', 'force', 'signal
 
 /** What `compact` is to do. */
 export interface CompactRequest {
-  /** Only objects that hold this stream. Default all. */
+  /** The name of a stream, to compact only the objects that hold it. Default all objects. */
   readonly stream?: string;
-  /** Ignore ages and ratios. Default false. */
+  /**
+   * Whether to merge and rewrite objects at once, without waiting until they are old enough or hold enough dead or
+   * replaced records. Default false.
+   */
   readonly force?: boolean;
   /** Ends the work between two steps or rounds of jobs, with `ERR_MILLRACE_ABORTED`. What was committed stays. */
   readonly signal?: AbortSignal;
@@ -22,9 +25,9 @@ export interface CompactRequest {
 export interface CompactSummary {
   /** Jobs that were committed. Each step of a large job counts as one. */
   jobs: number;
-  /** Objects that they read. */
+  /** Objects that the jobs read. */
   inputs: number;
-  /** Objects that they wrote. */
+  /** Objects that the jobs wrote. */
   outputs: number;
   /** Bytes read. */
   readBytes: number;

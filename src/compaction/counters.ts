@@ -21,7 +21,7 @@ export interface JobCounters {
   chunksWritten: number;
   /** Jobs under way. */
   running: number;
-  /** Attempts that lost their lease, and attempts whose commit was refused. */
+  /** The numbers of steps that lost the lease on their inputs, and of steps whose commit the coordinator refused. */
   leasesLost: number;
   conflicts: number;
   /** Whether background jobs are paused, either in this process or, when it last checked, in the whole store. */

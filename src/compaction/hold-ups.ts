@@ -1,6 +1,6 @@
 /**
- * Warns of a keyed stream that has a record with a timestamp in the future. Under `keyCompaction.minLag`, key
- * compaction stops before that record, so the record holds up all later ones.
+ * Warns of a keyed stream that has a `minLag` and a record with a timestamp in the future. Key compaction stops before
+ * the first record that is not ripe, so that record *holds up* the compaction of all later ones.
  */
 import { inSlices, type Sliced } from '../base/slices.ts';
 import type { StreamCoordinator } from '../coordinator/coordinator.ts';
@@ -10,7 +10,7 @@ import { isCompacted } from '../record/generation.ts';
 import type { StreamParts } from './view/stream-parts.ts';
 import type { CompactionView } from './view/view.ts';
 
-/** A timestamp that is less far ahead causes no warning, because it delays key compaction by only that much. */
+/** A timestamp that lies at most this far in the future causes no warning, because the delay is no longer than that. */
 const LEAD_MAX = 3_600_000;
 const PART_WORK = 0.5;
 
@@ -20,8 +20,8 @@ type Leads = Map<number, number>;
 export class HoldUps {
   readonly #coordinator: StreamCoordinator;
   /**
-   * The result for each object, so that it is searched only once. The key is the object's parts, because the view keeps
-   * the same instance until they change.
+   * The leads that were found in each object, so that it is searched only once. They are stored under the object's
+   * `keyedParts`, which is the same instance in every view until the parts change.
    */
   readonly #known = new WeakMap<StreamParts, Leads>();
   #warned = new Set<number>();

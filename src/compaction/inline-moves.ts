@@ -13,8 +13,8 @@ import { culpritOf } from './job/resting-inputs.ts';
 import { codedError, type Round } from './job/round.ts';
 
 /**
- * A merge takes no more inputs once it reaches one of these totals. They are small, because trims of the merge's
- * streams must wait for its commit.
+ * A merge takes no more inputs once it reaches one of these totals. They are small to keep the merge's commit short,
+ * because trims of its streams must wait while it commits.
  */
 const ENOUGH: InlineTotals = { objects: 256, runs: 4096, bytes: 4 * MIB };
 

@@ -1,8 +1,9 @@
 /**
- * Frees space on a full disk. A job there borrows its space from the *reserve*, a file that the store keeps for this
- * purpose. Each job is first measured by a run that writes nothing, because a job that ran out of space between two
- * steps would use up the reserve and free nothing. An estimate is not enough: what key compaction leaves is known only
- * after the keys have been read.
+ * Frees space on a full disk. A job there borrows the space for its outputs from the *reserve*, a file that the store
+ * keeps so that it can shrink it. Each job is first *measured*: it is carried out without writing, to count the bytes
+ * that it would write. A job that ran out of space between two steps would use up the reserve, and free nothing because
+ * its inputs would remain. An estimate is not enough: what key compaction leaves is known only after the keys have been
+ * read.
  */
 import { inSlices, Slicer } from '../base/slices.ts';
 import type { JobPlan } from '../coordinator/job.ts';
@@ -37,8 +38,8 @@ export class Reclaimer {
   }
 
   /**
-   * Runs the first job that fits and frees more than it writes. If the space for that job cannot be borrowed, it tries
-   * again with smaller jobs.
+   * Runs the first job that fits into the reserve and frees more than it writes. If the space for that job cannot be
+   * borrowed, it tries again with smaller jobs.
    */
   async once(reclaiming: Reclaiming, refusedBytes: number = Infinity): Promise<Round> {
     const { room, signal, streamId } = reclaiming;

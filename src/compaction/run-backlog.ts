@@ -1,10 +1,11 @@
 /**
- * Watches for flushes that add runs faster than merges remove them. When the store has more runs than its bound, a
- * round starts early. Beyond twice the bound, a flush waits until merges have removed as many runs as were flushed
- * since the last check, but at most for `maxFlushDelay`.
+ * Watches for flushes that add runs faster than merges remove them. The store's runs are counted whenever flushes have
+ * added as many as one step can take. If they exceed the bound, a round starts early. Beyond twice the bound, the flush
+ * waits until merges have removed as many runs as were flushed since the previous count, but no longer than the option
+ * `maxFlushDelay` allows.
  *
- * That option is 0 by default, because waiting can fill the queue of appends, and so turn slow merges into failed
- * appends.
+ * That option is 0 by default. While a flush waits, the ring fills up and appends have to queue, and they fail once
+ * that queue is full. So waiting can turn slow merges into failed appends.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';
 import { warn } from '../errors/warnings.ts';

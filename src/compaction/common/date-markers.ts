@@ -53,7 +53,7 @@ export function* undatedRunsOf({ inputs, streams }: Job, now: number): Sliced<Un
 
 /**
  * Keeps only the last marker of each period, and the last of all markers that are older than `maxAge`. Dropping a
- * marker is safe, because records then only seem younger than they are.
+ * marker is safe, because its records then seem younger than they are, and only expire later.
  */
 function thinOut(markers: readonly DateMarker[], config: StreamConfig, now: number): DateMarker[] {
   const { maxAge = Infinity } = config.retention;
@@ -77,9 +77,7 @@ export function storedEnd(markers: readonly DateMarker[], epoch: number, time: n
   );
 }
 
-/**
- * Reads and writes date markers. It caches commit times, so an instance serves only one job or one check of a stream.
- */
+/** Reads and writes date markers. It caches commit times without limit, so an instance must be short-lived. */
 export class DateMarkers {
   readonly #coordinator: Coordinator;
   readonly #commits = new Map<string, Promise<number>>();
@@ -130,8 +128,9 @@ export class DateMarkers {
   }
 
   /**
-   * Adds a marker that dates all records of the stream to now, unless a marker already covers those below `endOffset`.
-   * Retention needs this because commit times can lie in the future too.
+   * Adds a marker which says that all records of the stream were stored by now, unless a marker already covers those
+   * below `endOffset`. Retention calls this for records whose age only a commit time tells. That time lies in the
+   * future if the clock was ahead at the commit, and would then keep the records from expiring.
    */
   async ensure(stream: DatedStream, epoch: number, endOffset: number, clock: Clock): Promise<void> {
     if (storedEnd(await this.read(stream.streamId), epoch, clock.now() + FUTURE_MAX) >= endOffset) return;

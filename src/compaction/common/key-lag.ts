@@ -2,9 +2,9 @@
  * The rules of `keyCompaction.minLag`, on which planners and jobs must agree. Pure.
  *
  * A run is ripe once all its records are `minLag` old. Key compaction stops before a stream's first uncompacted run
- * that is not ripe, as Kafka's cleaner does with segments. So the compacted records remain a prefix of the stream
- * without replaced values, and planners can tell from timestamps when there is work. Sparing single records instead
- * would leave replaced values in compacted objects, to which no planner would return.
+ * that is not ripe. So the compacted records remain a prefix of the stream in which each key occurs once, and planners
+ * can tell from timestamps when there is work. If it skipped only the unripe records and went on, compacted objects
+ * would still hold replaced records, which planners never look for there.
  */
 import { isEarly } from '../../base/early-time.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
@@ -25,19 +25,21 @@ export function ripeAt({ records, lastTimestamp }: Pick<FoundRun, 'records' | 'l
 }
 
 /**
- * Returns `now`, or `-Infinity` while the clock is not trusted, so that nothing ripens or expires. The driver signals
- * its distrust by setting `tombstoneRetention` to `Infinity`.
+ * Returns `now`, or `-Infinity` while the clock is not trusted because it has just jumped, so that nothing ripens or
+ * expires. `driver.ts` signals that state by setting `tombstoneRetention` to `Infinity`.
  */
 export function trustedTime(now: number, settings: Pick<CompactionSettings, 'tombstoneRetention'>): number {
   return settings.tombstoneRetention === Infinity ? -Infinity : now;
 }
 
 /**
- * Returns the length of a *period*. Merges join unripe runs only if their timestamps fall into the same period.
- * Otherwise they could keep adding young records to a run, and its old records would never ripen.
+ * Returns the length of a *period*, one of the equal spans into which time is divided. Merges join unripe runs only if
+ * their timestamps fall into the same period. Otherwise they could keep adding young records to a run, which would then
+ * never ripen.
  *
- * A record may wait one period longer than `minLag`, so the period is chosen to fit between `minLag` and `maxLag`. But
- * each period costs a run and a rewrite of the stream, so it has a minimum even if the two lags are equal.
+ * A joined run ripens with its youngest record, so its oldest may wait one period longer than `minLag`. The period is
+ * therefore at most `maxLag - minLag`, if possible. But each period leaves a separate run, and needs its own key
+ * compaction of the stream, so it is at least a sixteenth of `minLag`.
  */
 export function periodOf({ minLag = 0, maxLag = Infinity }: KeyCompaction = {}): number {
   return Math.max(minLag / 16, Math.min(minLag / 2, maxLag - minLag));

@@ -10,13 +10,14 @@ export type Needs = Readonly<{
    */
   removesRuns?: boolean;
   /**
-   * If false, the job joins no input runs. It is set after a refused commit, whose cause may be that another object has
-   * a run with only tracking, and so no offsets, between two of them.
+   * If false, the job joins no input runs. That is the case after the coordinator has refused a commit with these
+   * inputs. Two runs with adjacent offsets may have a third between them, in another object, that holds only tracking
+   * and so takes no offsets. The coordinator refuses to join such runs.
    */
   joinRuns?: boolean;
   /** The job packs the streams that have the compression `zstd`. Without this, it leaves unpacked data unpacked. */
   packs?: boolean;
-  /** If false, the job must not write keys to a temporary file, because the disk is full. */
+  /** If false, the disk is full, so key compaction must not use a temporary file for keys that exceed its memory. */
   spills?: boolean;
   /**
    * No uncompacted record precedes the job's compacted inputs. So no older record of their keys exists outside the job,
@@ -28,12 +29,15 @@ export type Needs = Readonly<{
    * the next job need not copy them.
    */
   separatesIdle?: boolean;
-  /** In a sweep, earlier steps have dropped the records below this offset that the sweep's new records replace. */
+  /**
+   * Each step of a sweep compares the stream's new records with one portion of its compacted records, and drops those
+   * that are replaced. Earlier steps have done that for the records below this offset.
+   */
   sweptTo?: number;
   /**
-   * In a sweep, an earlier step found the records from this offset on unripe, and so kept the records that they
-   * replace. Later steps must treat them as unripe too, or a tombstone that ripened midway would miss older records of
-   * its key.
+   * In a sweep, an earlier step found the records from this offset on unripe, and so kept the older records that they
+   * replace. Later steps must treat them as unripe too. Otherwise a tombstone that ripened midway would count as
+   * compacted while an older record of its key remains, and that key would come back when the tombstone expires.
    */
   heldFrom?: number;
 }>;

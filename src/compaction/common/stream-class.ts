@@ -8,8 +8,8 @@ import type { KeyCompaction } from '../../record/key-compaction.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
 
 /**
- * The prefix of the classes of data that expires. The *bucket* follows it: the number of the interval of
- * `expiryBucket`, counted from 1970, in which the data expires.
+ * The prefix of the classes of data that expires. The *bucket* follows it. Time since 1970 is divided into intervals of
+ * the length `expiryBucket`, a day by default, and the bucket is the number of the one in which the data expires.
  */
 const EXPIRING = 'expires:';
 const COMPACTED = 'compacted:';
@@ -55,13 +55,15 @@ const LARGE_KEYED_BYTES: number = 8 * MIB;
 
 /**
  * Divides a class of keyed streams by size. A job rewrites whole objects, and small streams are due far more often than
- * large ones. `apart` separates a stream further: it is `idle` if it was copied only because other streams were due,
- * and `busy` if its frequent jobs would copy other streams.
+ * large ones, which would be copied along each time. `apart` separates a stream further. It is `idle` if the stream has
+ * no new records, and is copied only because others are due. It is `busy` if the stream is compacted so often that it
+ * should not share objects with the others.
  *
  * Rejected designs:
- * - An object for every keyed stream makes 100,000 objects of 100,000 tiny streams.
- * - Each further size class keeps another output open, which takes a job's memory.
- * - Moving one stream out of a shared object leaves its replaced values there, which deletion deadlines forbid.
+ * - With an object for every keyed stream, 100,000 tiny streams would need 100,000 objects.
+ * - With more classes of sizes, a job would need more memory, because it keeps an output open for each class.
+ * - A job could copy only the stream that is due. But its input would then live on for the other streams, and still
+ *   contain the replaced records, which a deletion deadline requires to be erased.
  */
 export function keyedClass(className: string, streamId: number, bytes: number, apart?: 'idle' | 'busy'): string {
   if (bytes >= LARGE_KEYED_BYTES) return `${className}:stream ${streamId}`;

@@ -8,10 +8,10 @@ import type { CompactionSettings } from '../common/settings.ts';
 import type { CompactionView, ObjectFacts } from '../view/view.ts';
 
 /**
- * The plan of a sweep. `window` is a portion of the stream's new records, and `compacted` divides its compacted records
- * into portions. Each step rewrites one of the latter together with the window, in the objects where the previous step
- * has left it. The window counts as compacted only after the last step, so an interrupted sweep starts again, and is
- * never wrong.
+ * The plan of a sweep. The *window* is the oldest of the stream's new records, as many as fill half a step, and
+ * `compacted` divides the stream's compacted records into portions. Each step reads one portion and the window, and
+ * drops the records that the window replaces. It also copies the window to new objects, from which the next step reads
+ * it. The window counts as compacted only after the last step, so an interrupted sweep can safely start again.
  */
 export interface KeySweep {
   readonly streamId: number;
@@ -29,7 +29,9 @@ export interface Plan extends JobPlan {
 export interface PlanRequest {
   readonly view: CompactionView;
   readonly settings: CompactionSettings;
-  /** Whether to ignore ages and ratios, so that every job that would improve something is due. */
+  /**
+   * Whether every job that would improve something is due, however young its inputs are and however little it frees.
+   */
   readonly force?: boolean;
   /** If set, only objects that hold this stream are planned. */
   readonly streamId?: number | undefined;
@@ -39,8 +41,9 @@ export interface PlanRequest {
    */
   readonly requestedAt?: number | undefined;
   /**
-   * By stream id, the offset up to which the call of `compact` first found a keyed stream due. The call must remember
-   * that, because its own jobs renew the commit times that showed the stream to be due.
+   * By stream id, the end offset of the records that this call of `compact` first found due for a deletion deadline or
+   * `maxLag`. The call must remember it. Those records were found due by the commit times of objects, and the outputs
+   * of the call's own jobs have new commit times, so records that are still uncompacted would no longer seem due.
    */
   readonly owedEnds?: Map<number, number>;
   /**
@@ -52,9 +55,9 @@ export interface PlanRequest {
   readonly mergesWait?: boolean;
   /** The limits of a step. Default `JOB_LIMITS`. */
   readonly limits?: JobLimits;
-  /** Whether the user has set `minFirstGenerationAge`, which then applies even when the runs exceed their bound. */
+  /** Whether the user has set `minFirstGenerationAge`. Merges for the bound on runs ignore only its default. */
   readonly isAgeGiven?: boolean | undefined;
-  /** Whether the user has set `maxGenerations`, which then applies even when the runs exceed their bound. */
+  /** Whether the user has set `maxGenerations`. Merges for the bound on runs ignore only its default. */
   readonly areGenerationsGiven?: boolean | undefined;
   /**
    * Whether garbage stays for `DUMP_GRACE`, the long grace period of a shared store, in place of `deleteGrace`.
@@ -144,8 +147,9 @@ export function liveRunsOf(objects: readonly ObjectFacts[]): number {
 }
 
 /**
- * Whether an object that a job wrote at `writtenAt` may already be rewritten for a deletion deadline. It first waits a
- * little, so that one job erases many of a steady flow of deletions. A later call of `compact` ends that wait.
+ * Whether an object that a job wrote at `writtenAt` may already be rewritten for a deletion deadline. Such an object
+ * first waits a little, so that when records are removed all the time, each rewrite erases many of them. A call of
+ * `compact` that began after `writtenAt` does not wait.
  */
 export function hasWaited(
   writtenAt: number,

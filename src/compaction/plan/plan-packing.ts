@@ -11,9 +11,9 @@ import { groupsOf, liveBytesOf, liveRunsOf, type Plan, type PlanContext, planOf 
 const OVERDUE_AGE = 3_600_000;
 
 /**
- * Returns the `plans` of the other planners, with permission to pack. They do not get it if more merges are due than
- * can run, or if the store has so many runs that flushes may be waiting for merges. It adds jobs that only pack if
- * workers would be idle, but at most one in a background round.
+ * Returns the `plans` of the other planners, with permission to pack. They do not get it while merges are *behind*:
+ * when more merges are due than can run at once, or the store has over twice its bound of runs. If fewer than
+ * `maxConcurrentJobs` jobs would run, it adds jobs that only pack, but at most one in a background round.
  */
 export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
   const { view, settings, limits, force, busy, isCall = false, packedBytes = 0, freeBytes = Infinity } = context;

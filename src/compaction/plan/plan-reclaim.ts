@@ -45,8 +45,8 @@ export function* planFreeingKeys(request: PlanRequest): Sliced<JobPlan[]> {
   const { view, limits = JOB_LIMITS } = request;
   const available = view.objects.filter(({ leased }) => !leased);
   const plans = yield* planKeyCompaction({ ...request, force: true, limits, available });
-  // The steps of a sweep read each other's outputs, so a sweep cannot be measured before it runs. Only its new records
-  // are planned instead.
+  // On a full disk, each job is first tried without writing, to measure its outputs. That is impossible for a sweep,
+  // whose steps read each other's outputs. So the job takes only the objects with the sweep's new records.
   const whole = plans.map(({ sweep, inputKeys }) => sweep?.window ?? inputKeys);
   const planned = new Set(whole.flat());
   const dirty = available.filter((object) => object.keyedParts.length > 0 && !isCompacted(object));

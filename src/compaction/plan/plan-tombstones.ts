@@ -13,8 +13,8 @@ import { type Plan, type PlanContext, planOf } from './plan-groups.ts';
 const EXPIRES: Needs = { compacted: true };
 
 /**
- * Plans a job for each object whose tombstones have expired. The job needs no other input, because no older record of a
- * compacted object's keys exists anywhere.
+ * Plans a job for each compacted object whose tombstones have expired. The job needs no other input, because key
+ * compaction has already dropped all older records of their keys. `behindDirt` finds the exceptions, which get no job.
  */
 export function* planTombstones({ available, view, settings }: PlanContext): Sliced<Plan[]> {
   const now = trustedTime(view.now, settings);
@@ -46,9 +46,9 @@ export function* expiringTombstones(plans: Plan[], view: CompactionView): Sliced
 }
 
 /**
- * Finds the objects that hold a stream's records after uncompacted ones, and so must keep their tombstones. An object
- * can be flagged as compacted and still be among them: in stores of earlier releases, 256 forced merges could raise its
- * generation to that of a compacted object.
+ * Finds the objects that must keep their tombstones, because earlier records of the same stream are uncompacted and may
+ * have the same keys. Even an object that is flagged as compacted can be among them. The flag is stored as a generation
+ * of 256 or more, which earlier releases could also reach by 256 forced merges.
  */
 function* behindDirt(view: CompactionView, objects: readonly ObjectFacts[]): Sliced<Set<ObjectFacts>> {
   const found = new Set<ObjectFacts>();

@@ -37,8 +37,9 @@ export class DeadRuns {
   #deadlinesSet = 0;
 
   /**
-   * Returns the dates of each object's dead runs by its key, for the objects whose footer has been read. It reads at
-   * most `footersMax` more footers, first of the objects that most likely have dead runs.
+   * Returns, by object key, the times that decide when the object's dead runs must be erased. Objects whose footer has
+   * not been read yet are left out. It reads at most `footersMax` more footers, and starts with the objects that most
+   * likely have dead runs.
    */
   async load(poll: Poll, footersMax: number): Promise<Map<string, DeadDates>> {
     const { changed, shortestDeadline } = poll;
@@ -68,8 +69,8 @@ export class DeadRuns {
     const { key, liveRuns, jobId } = object;
     const known = this.#known.get(key);
     if (known === undefined) return true;
-    // A leased object is not read again, because it loses runs with every step, and no other job can be planned for it
-    // anyway.
+    // The footer of a leased object is not searched again, because the object loses runs with every step of its job,
+    // and no other job can be planned for it anyway.
     if (known.liveRuns === liveRuns || jobId !== undefined) return false;
     // When a run dies under a deletion deadline, the coordinator notes that on its object, which `mayBeDue` detects.
     // Other dead runs matter only once their stream is given a deadline.

@@ -1,10 +1,11 @@
 /**
  * Computes when the dead bytes of an object must be gone, and when the job that removes them must start. Pure.
  *
- * The coordinator knows only whole runs, and when they were removed. The rules here derive the rest from runs, footers
- * and stream settings, so that they are written once for all coordinators. If it is unknown when a record died, they
- * assume the earliest possible time. The coordinator cannot take over these rules, because that would change the state
- * to which existing manifests replay.
+ * The coordinator knows only whole runs, and when they were removed. It does not know of dead records inside live runs,
+ * nor when a record expired or was replaced. The rules here derive that from runs, footers and stream settings, in the
+ * same way for PostgreSQL and the manifest. If it is unknown when a record died, they assume the earliest possible
+ * time. The rules cannot move into the coordinator: a manifest is a log that is replayed at open, and with new rules,
+ * existing manifests would yield a different state than the one in which they were written.
  */
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -64,14 +65,15 @@ export function rewriteByOf(
   settings: CompactionSettings,
 ): number | undefined {
   const { rewriteBy, committedAt } = object;
-  // With this due date, a rewrite starts now, even if a deadline has shortened the grace period.
+  // For this due date, `deadlineStart` returns `now` or an earlier time, whether or not a deadline has shortened the
+  // grace period.
   const startingNow = now + settings.deadlineMargin + shortGrace(settings.deleteGrace) + CLEANER_INTERVAL;
   let due = rewriteBy ?? Infinity;
   for (const dates of dead) {
     // The deadline of a deleted stream is no longer known, so the rewrite starts now.
     if (dates.hasDeletedStream && mayBeDue(object)) due = Math.min(due, startingNow);
-    // A timestamp in the future does not tell when its record died: it may have expired together with a later record,
-    // or been replaced by key at once. So the rewrite starts now.
+    // A timestamp in the future does not tell when its record died. Retention trims such a record as soon as one after
+    // it has expired, and a later record of its key may have replaced it at once. So the rewrite starts now.
     if (dates.latestTimestamp > now) due = Math.min(due, startingNow);
     const storedBy = dates.replacedBy < Infinity ? committedAt + dates.shortestDeadline : Infinity;
     const hasEarly = dates.expiredBy < Infinity && isEarly(dates.earliestTimestamp, now);
@@ -93,9 +95,10 @@ export function rewriteByOf(
 export function orphanedDeadlineOf(object: ObjectDescription, dead: readonly DeadDates[]): number {
   const { rewriteBy = Infinity, laterDeadline, committedAt } = object;
   if (!mayBeDue(object) || !dead.some(({ hasDeletedStream }) => hasDeletedStream)) return Infinity;
-  // An object that has a `rewriteBy` does not record a deadline that was set later, unless it is at most
-  // `SHORT_DEADLINE`. The cap allows for such an unrecorded deadline: `hasWaited` delays a rewrite by at most a quarter
-  // of the result.
+  // The coordinator stores only one of two values for an object: the due date `rewriteBy`, or `laterDeadline`, the
+  // length of a deadline that a stream was given after the object was written. With a due date, it loses any such
+  // deadline that is longer than `SHORT_DEADLINE`, and the cap allows for that. Planners delay a rewrite by at most a
+  // quarter of the result, which is then less than half of the lost deadline.
   return laterDeadline ?? Math.min(rewriteBy - committedAt, 2 * SHORT_DEADLINE);
 }
 
@@ -110,10 +113,11 @@ function replacedBy(object: ObjectFacts, part: StreamPart): number {
 }
 
 /**
- * Returns when key compaction must start to meet the deletion deadline for a part. After a merge or a late flush, the
- * commit time no longer shows that the part's timestamps were in the future. So unless the part is flushed and its
- * first timestamp precedes the commit, the deadline also counts from `compactedAt`, the stream's last key compaction,
- * which the records came after.
+ * Returns when key compaction must start to meet the deletion deadline for a part. The deadline counts from when the
+ * part's records arrived. `replacedBy` estimates that well for a flushed part whose first timestamp is not after its
+ * commit. For other parts its estimate may be too late, because timestamps may have been in the future, and a rewrite
+ * renews the commit time. Their deadline counts from `compactedAt` if that is earlier. That is the time of the stream's
+ * last key compaction, after which the records are taken to have arrived.
  */
 export function keyDeadlineStart(
   object: ObjectFacts,
@@ -126,7 +130,7 @@ export function keyDeadlineStart(
   return deadlineStart(isDated ? due : Math.min(due, compactedAt + (part.deletionDeadline ?? Infinity)), settings);
 }
 
-/** Returns the earliest time by which a deletion deadline requires a job on the object, or `Infinity` without any. */
+/** Returns when the first deletion deadline ends that requires a job on the object, or `Infinity` without any. */
 export function deadlineOf(object: ObjectFacts): number {
   const { rewriteBy = Infinity, committedAt, keyedParts } = object;
   if (isCompacted(object)) return rewriteBy;

@@ -14,17 +14,19 @@ export interface Grace {
 const HOUR = 3_600_000;
 
 /**
- * The default grace period of a shared store. A dump of its database refers to objects that are replaced afterwards,
- * and a nightly dump must stay restorable until the next one has been taken.
+ * The default grace period of a shared store. A dump of its PostgreSQL database can be restored only while the objects
+ * that it refers to exist, and a nightly dump must stay restorable until the next one has been taken.
  *
- * Rewrites for a deletion deadline start earlier by the grace period. Under a deadline that is not much longer, they
- * would run many times as often, so the deadline must be at least four times as long.
+ * To meet a deletion deadline, an object must be rewritten a whole grace period before the deadline ends. If the
+ * deadline were only a little longer than the grace period, almost every removal would need a rewrite at once. So this
+ * grace period applies only if all deadlines are at least four times as long.
  */
 export const DUMP_GRACE: Grace = { length: 36 * HOUR, leastDeadline: 4 * 36 * HOUR };
 
 /**
- * Returns the grace period of `deleteGrace`. Backups may depend on it, so it applies under every deadline that has room
- * for both a rewrite and the grace period.
+ * Returns the grace period of `deleteGrace`. The user may rely on it to keep objects while a backup copies them, so it
+ * applies under every deadline that is long enough for it. The deadline must also cover `deadlineMargin`, the time
+ * allowed for the rewrite, and the wait for the next deletion of garbage.
  */
 export function graceOf({ deleteGrace, deadlineMargin }: CompactionSettings): Grace {
   return { length: deleteGrace, leastDeadline: deleteGrace + deadlineMargin + CLEANER_INTERVAL };

@@ -106,7 +106,8 @@ export function evidentFacts(
 ): RunFacts | undefined {
   if (shared === undefined || shared.cleanup === 'compact') return undefined;
   const className = classOf(shared, lastTimestamp, expiryBucket);
-  // A run that holds only tracking has no timestamp, and so gets the class of the time 0.
+  // All runs have one class if the earliest and the latest timestamp do. A run that holds only tracking has no records,
+  // and is classified as if its timestamp were 0, so that is the earliest if the object has tracking.
   if (className !== classOf(shared, liveTrackingBytes > 0 ? 0 : firstTimestamp, expiryBucket)) return undefined;
   if (cleanBytesOf(liveBytes, liveRuns, liveRuns) !== bytes) return undefined;
   return {

@@ -1,4 +1,7 @@
-/** The parts of one object. They are stored as rows of numbers outside the heap, because a store can have millions. */
+/**
+ * The parts of the keyed streams in one object. They are stored as rows of numbers outside the heap, because a store
+ * can have millions.
+ */
 import type { FoundRun } from '../../coordinator/coordinator.ts';
 import { KEY_TIMES, type KeyCompaction } from '../../record/key-compaction.ts';
 import { type Mutable, small } from '../../record/run-columns.ts';

@@ -1,6 +1,7 @@
 /**
- * Finds how many bytes of each object's tracking are superseded, which means that a later snapshot replaces them. A run
- * is checked with the coordinator once, and then again only when its stream has a new snapshot.
+ * Finds how many bytes of each object's tracking are superseded, which means that a later snapshot replaces them. The
+ * other runs with tracking are *needed*, and the coordinator can list those of a stream. A run is checked against that
+ * list once, and then again only when its stream has a new snapshot.
  */
 import { required } from '../../base/assert.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';

@@ -40,7 +40,7 @@ export class ViewLoader {
    */
   #isBehind = true;
 
-  /** Without `readFooter`, dead bytes are estimated from offsets alone. */
+  /** Without `readFooter`, a run's dead bytes are estimated from the share of its offsets that were removed. */
   constructor(coordinator: Coordinator, settings: CompactionSettings, readFooter?: FooterReader, showsInline = false) {
     this.#showsInline = showsInline;
     this.#coordinator = coordinator;
@@ -51,8 +51,9 @@ export class ViewLoader {
   }
 
   /**
-   * Loads a view. `force` examines all tracking, `thorough` lifts the limit on the footers that are read, and `signal`
-   * ends the wait for footers. `withStreams` makes sure that every object has its `streamIds`.
+   * Loads a view. With `force`, it looks for replaced tracking even in objects that hold little tracking. `thorough`
+   * lifts the limit on the footers that are read, and `signal` ends the wait for footers. `withStreams` makes sure that
+   * every object has its `streamIds`.
    */
   async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
     const committed = await this.#coordinator.listObjects({ state: 'committed' });
@@ -61,8 +62,8 @@ export class ViewLoader {
     const poll = await this.#poll(new Map(listed.map((object) => [object.key, object])), signal);
     const deadParts = await this.#deadRecords.load(poll);
     const deadRuns = await this.#deadRuns.load(poll, thorough ? Infinity : FOOTERS_MAX);
-    // Only objects with enough tracking in total are examined, because the others cannot have enough superseded
-    // tracking for a job.
+    // An object is rewritten when `trackingRatio` of it is tracking that later snapshots replace. So objects with less
+    // tracking than that in total need not be examined.
     const tracked = listed.filter(({ liveTrackingBytes: bytes, liveBytes }) => {
       return bytes > 0 && (force || bytes >= liveBytes * this.#settings.trackingRatio);
     });

@@ -16,7 +16,7 @@ export interface ObjectFacts extends Generation {
    * recently.
    */
   readonly leased: boolean;
-  /** The coordinator's time by which a deletion deadline requires the object's dead bytes to be erased. */
+  /** When the object's dead bytes must be gone because of a deletion deadline, as a time on the coordinator's clock. */
   readonly rewriteBy: number | undefined;
   /**
    * If the object holds records of deleted streams, whose settings are gone, an estimate of the length of their
@@ -31,7 +31,10 @@ export interface ObjectFacts extends Generation {
   readonly className: string;
   /** The bytes of tracking in live runs that later snapshots replace. */
   readonly supersededBytes: number;
-  /** The parts of the object's keyed streams. Later views have the same instance until the object is read again. */
+  /**
+   * The parts of the object's keyed streams. Later views have the same instance, until the object's runs are fetched
+   * from the coordinator again.
+   */
   readonly keyedParts: StreamParts;
   /** The ids of the streams with live runs, ascending. They may be missing unless the view was loaded `withStreams`. */
   readonly streamIds: Uint32Array | undefined;
