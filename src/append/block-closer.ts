@@ -14,10 +14,11 @@
  *   The lane of a simulated store, as used in tests, holds no block.
  * - `process.exit()` on the store's thread closes a parked block and waits for the WAL.
  *
- * `RingProducer` closes a block earlier if it is full, its slot is sealed, its tick makes many calls, the store must
- * check with its replica before it writes, or an idle WAL worker can start on it (`offer`). The WAL worker closes a
- * block that is parked at two of its checks in a row. A diskless lane has no `BlockCloser`, so its blocks close only
- * when they are full or their slot is sealed.
+ * `RingProducer` closes a block earlier if it is full, its slot is sealed, its tick makes many calls, or an idle WAL
+ * worker can start on it (`offer`). The WAL worker closes a block that is parked at two of its checks in a row. So no
+ * block is parked while the store has yet to check that no other store writes to its replica: blocks are then closed,
+ * and withheld from the worker. A diskless lane has no `BlockCloser`, so its blocks close only when they are full or
+ * their slot is sealed.
  */
 import { atExit } from '../base/at-exit.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';

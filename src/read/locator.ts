@@ -21,7 +21,10 @@ export interface Locator {
    * `offset`, newest first. The reader may be slow, so their records may be removed before it gets to them.
    */
   find(offset: number, reverse?: boolean): Promise<FoundRuns>;
-  /** Whether, since `find`, a trim has removed the record at `offset` or the stream has been truncated. */
+  /**
+   * Whether, since `find`, a trim has removed the record at `offset` or a later lookup has shown a truncation. It can
+   * miss truncations, so the cursor also checks for them itself.
+   */
   isOvertaken(offset: number): Promise<boolean>;
   /** Whether the cursor should make another pass without sleeping, after moving from offset `before` to `offset`. */
   hasMore(before: number, offset: number): boolean;

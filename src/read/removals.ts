@@ -1,7 +1,7 @@
 /**
  * Counts the events that may have removed records: a trim or the deletion of a stream, and each poll of a read-only
- * store, which may have brought in the removals of other processes. A reader remembers the count with a lookup. If the
- * count has changed since, the reader checks whether the records that it found are still there.
+ * or shared store, which may have brought in the removals of other processes. A reader remembers the count with a
+ * lookup. If the count has changed since, the reader checks whether the records that it found are still there.
  */
 
 const CELLS: number = 2 ** 14;

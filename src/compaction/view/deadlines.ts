@@ -96,9 +96,9 @@ export function orphanedDeadlineOf(object: ObjectDescription, dead: readonly Dea
   const { rewriteBy = Infinity, laterDeadline, committedAt } = object;
   if (!mayBeDue(object) || !dead.some(({ hasDeletedStream }) => hasDeletedStream)) return Infinity;
   // The coordinator stores only one of two values for an object: the due date `rewriteBy`, or `laterDeadline`, the
-  // length of a deadline that a stream was given after the object was written. With a due date, it loses any such
-  // deadline that is longer than `SHORT_DEADLINE`, and the cap allows for that. Planners delay a rewrite by at most a
-  // quarter of the result, which is then less than half of the lost deadline.
+  // length of a deadline that a stream was given after the object was written. If the object has a due date, a later
+  // deadline of up to `SHORT_DEADLINE` can advance it, and a longer one is lost. Even when it is due, a job's output
+  // waits up to a quarter of this result before it is rewritten. The cap keeps that wait below half of a lost deadline.
   return laterDeadline ?? Math.min(rewriteBy - committedAt, 2 * SHORT_DEADLINE);
 }
 
