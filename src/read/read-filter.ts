@@ -1,11 +1,11 @@
-/** Applies a read's options `since`, `until`, `key` and `where`, and counts the bytes read that did not match. */
+/** Applies the filter of a read, and counts the bytes read that did not match. */
 import { ABSENT } from '../record/frame-format.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import { headerCount, innerKeyBytes, KEY_PREFIX_BYTES, keyFieldBytes } from '../record/header-format.ts';
 import type { RecordBatch } from '../record/record-batch.ts';
 import { keyBytes } from '../record/record-input.ts';
 import { contentBytes, type RecordContent } from '../record/record-walk.ts';
-import { FieldConditions, type Where } from '../text/content-filter.ts';
+import { ContentFilter, type Where } from '../text/content-filter.ts';
 import { boundOf } from '../units/place.ts';
 import { checkTimeUnit } from '../units/seconds.ts';
 import type { BoundInput } from '../units/values.ts';
@@ -25,16 +25,27 @@ export interface FilterOptions {
   /** Only records with this key, tombstones too; with `null`, only those without a key. Default all. */
   readonly key?: string | Uint8Array | null | undefined;
   /**
-   * Only records whose value is a JSON object with these fields, such as `{ city: ['Oslo', 'Bern'], 'user.id': 7 }`.
-   * They are compared as by `===` after `JSON.parse`, and a missing field equals nothing. Default all.
+   * Only records whose value is a JSON object with fields that meet all of these conditions, such as
+   * `{ city: ['Oslo', 'Bern'], 'user.id': 7, level: { gte: 50 } }`. Default all.
    */
   readonly where?: Where | undefined;
+  /**
+   * Only records whose value has this text, or all of these texts, as it is stored or once its JSON escapes are
+   * decoded. The value need not be JSON. Letter case counts. Default all.
+   */
+  readonly contains?: string | readonly string[] | undefined;
 }
 
-export const FILTER_OPTIONS: readonly (keyof FilterOptions)[] = ['since', 'until', 'key', 'where'];
+/** Code that passes a filter on, or asks whether there is one, goes by this list. */
+export const FILTER_OPTIONS: readonly (keyof FilterOptions)[] = ['since', 'until', 'key', 'where', 'contains'];
 
-export function hasFilter({ since, until, key, where }: FilterOptions): boolean {
-  return since !== undefined || until !== undefined || key !== undefined || where !== undefined;
+export function hasFilter(options: FilterOptions): boolean {
+  return FILTER_OPTIONS.some((name) => options[name] !== undefined);
+}
+
+/** Returns only the filter of a read's options, to pass it on to another read. */
+export function filterIn(options: FilterOptions): FilterOptions {
+  return Object.fromEntries(FILTER_OPTIONS.map((name) => [name, options[name]]));
 }
 
 /** Validates the filter in a caller's options. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. */
@@ -55,18 +66,26 @@ export class ReadFilter {
   sought: number = Infinity;
   /** The bytes that were read and did not match, plus a fixed amount for each run that was skipped unread. */
   passedBytes: number = 0;
-  /** Whether the filter has `key` or `where`. Keys and values have no index, so these two options skip no chunks. */
+  /** Whether the filter looks at keys or values, and not only at times. */
   readonly isByContent: boolean;
-  readonly #key: Uint8Array | null | undefined;
-  readonly #where: FieldConditions | undefined;
+  /** The key that a record must have. It is `null` if a record must have no key, and `undefined` if any will do. */
+  readonly key: Uint8Array | null | undefined;
+  /**
+   * One list for each condition that only strings can meet. A record matches only if it has a string of each list as a
+   * JSON value, at any depth and once its escapes are decoded. No record matches if a list is empty.
+   */
+  readonly requiredStrings: readonly (readonly string[])[];
+  readonly #content: ContentFilter | undefined;
 
-  private constructor({ since, until, key, where }: FilterOptions) {
+  private constructor(options: FilterOptions) {
+    const { since, until, key } = options;
     this.since = since === undefined ? -Infinity : boundOf(since, 'since');
     this.until = until === undefined ? Infinity : boundOf(until, 'until');
-    this.isByContent = key !== undefined || where !== undefined;
     const bytes = key === undefined ? undefined : keyBytes(key);
-    this.#key = bytes && Buffer.from(bytes);
-    this.#where = where === undefined ? undefined : new FieldConditions(where);
+    this.key = bytes && Buffer.from(bytes);
+    this.#content = ContentFilter.of(options.where, options.contains);
+    this.isByContent = key !== undefined || this.#content !== undefined;
+    this.requiredStrings = this.#content?.requiredStrings ?? [];
   }
 
   /** Returns `undefined` if the options have no filter. Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming a bad option. */
@@ -96,14 +115,15 @@ export class ReadFilter {
       headerCount(keyWord) > 0
         ? this.#isKey(content, KEY_PREFIX_BYTES, innerKeyBytes(view, contentAt))
         : this.#isKey(content, 0, keyWord === ABSENT ? -1 : keyWord);
-    return hasKey && (this.#where?.includes(content.subarray(keyFieldBytes(keyWord))) ?? true);
+    if (!hasKey || this.#content === undefined) return hasKey;
+    return record.valueBytes >= 0 && this.#content.includes(content.subarray(keyFieldBytes(keyWord)));
   }
 
   /** Returns the matching records of a batch, which must be in ascending order. */
   apply(batch: RecordBatch): RecordBatch {
     const timely = this.since > -Infinity || this.until < Infinity ? batch.between(this.since, this.until) : batch;
-    const keyed = this.#key === undefined ? timely : this.#withKey(timely);
-    const matches = this.#where?.apply(keyed) ?? keyed;
+    const keyed = this.key === undefined ? timely : this.#withKey(timely);
+    const matches = this.#content?.apply(keyed) ?? keyed;
     if (matches !== batch) this.passedBytes += batch.frameBytes * (1 - matches.length / batch.length);
     return matches;
   }
@@ -117,7 +137,7 @@ export class ReadFilter {
 
   /** Whether the `length` bytes at `at` pass the filter's `key`. A `length` of -1 stands for a record without a key. */
   #isKey(bytes: Buffer, at: number, length: number): boolean {
-    const key = this.#key;
+    const key = this.key;
     if (key === undefined || key === null) return key === undefined || length < 0;
     if (length !== key.length) return false;
     // The loop starts at the end, where keys with a common prefix differ. For most keys the loop is faster than a call

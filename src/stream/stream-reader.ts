@@ -8,6 +8,7 @@ import type { Halt } from '../read/halt.ts';
 import { OutageRetries } from '../read/outages.ts';
 import { isPromise, type Steps, wait } from '../read/steps.ts';
 import type { StreamContext } from './context.ts';
+import { filterIn } from '../read/read-filter.ts';
 import { type BatchReadOptions, skipsTrimmed } from '../read/read-options.ts';
 import type { ReadStream } from './read-target.ts';
 import { backwardPlaceOf, placeOf, withEnd } from './stream-start.ts';
@@ -79,9 +80,9 @@ function cursorAt(
   const expired = new ExpiredTombstones(context.coordinator, streamId, reference, skipped);
   const target = { streamId, name, reached: stream.reached.bind(stream), givesUp, expired };
   if (!isResumed) return stepsFrom(context, target, start, options, halt);
-  const { since, until, key, where, signal, limit, follow, reuse, onCaughtUp } = options;
+  const { signal, limit, follow, reuse, onCaughtUp } = options;
   const onTrimmed = skipsTrimmed(options) ? 'skip' : 'error';
-  const resuming = { since, until, key, where, signal, limit, follow, reuse, onCaughtUp, onTrimmed, skipped };
+  const resuming = { ...filterIn(options), signal, limit, follow, reuse, onCaughtUp, onTrimmed, skipped };
   return stepsFrom(context, target, start, resuming as BatchReadOptions, halt);
 }
 

@@ -24,15 +24,25 @@ const KERNEL_NAMES_MAX = 256;
 type Condition = readonly [path: string, values: readonly FieldValue[]];
 
 /** The kernel judges the usual values, and the scanner those that it is not sure of. */
-export class FieldConditions {
+export class ContentFilter {
+  /** See `ReadFilter.requiredStrings`. */
+  readonly requiredStrings: readonly (readonly string[])[];
   readonly #fields: readonly JsonField<boolean>[];
   /** By field: its path and its values, as `where.h` takes them. Absent if they are not for the kernel. */
   readonly #names: readonly (readonly string[])[] | undefined;
+  readonly #texts: readonly string[];
+  readonly #hasWhere: boolean;
   /** While the memory has this input version, the names are still in it. */
   #inputVersion = -1;
 
-  constructor(where: Where) {
-    const conditions = conditionsOf(where);
+  private constructor(where: Where | undefined, contains: unknown) {
+    const conditions = where === undefined ? [] : conditionsOf(where);
+    const texts: unknown[] = contains === undefined ? [] : [contains].flat();
+    if (!texts.every((text) => typeof text === 'string'))
+      throw invalid('contains must be a string or a list of strings');
+    this.#texts = texts;
+    this.#hasWhere = where !== undefined;
+    this.requiredStrings = conditions.map(([, values]) => values).filter((values) => values.every(isPlainString));
     this.#fields = conditions.map(([path, values]) => new JsonField(path, isOneOf(new Set(values))));
     const names = conditions.map(([path, values]) => [
       path,
@@ -40,8 +50,14 @@ export class FieldConditions {
     ]);
     const all = names.flat();
     const bytes = all.length <= KERNEL_NAMES_MAX ? Buffer.from(flat(all.join('\n'))) : undefined;
+    if (contains !== undefined) return;
     // The replacement character may stand for bytes that are not UTF-8, or for an unpaired surrogate.
     if (bytes?.includes('\ufffd') === false && bytes.length <= (textMemory()?.names.length ?? -1)) this.#names = names;
+  }
+
+  /** Returns `undefined` if the options do not select by values. */
+  static of(where: Where | undefined, contains: unknown): ContentFilter | undefined {
+    return where === undefined && contains === undefined ? undefined : new ContentFilter(where, contains);
   }
 
   apply(batch: RecordBatch): RecordBatch {
@@ -99,7 +115,9 @@ export class FieldConditions {
   }
 
   #scan(value: Buffer | null): boolean {
-    if (value === null || value[afterSpace(value, 0)] !== OPEN_BRACE) return false;
+    if (value === null || !this.#texts.every((text) => hasText(value.toString(), text))) return false;
+    if (!this.#hasWhere) return true;
+    if (value[afterSpace(value, 0)] !== OPEN_BRACE) return false;
     // As a JSON view reads it.
     const json = isUtf8(value) ? value : Buffer.from(flat(value.toString()));
     const fields = this.#fields;
@@ -114,6 +132,16 @@ export class FieldConditions {
     }
     return fields.every((field) => field.valueIn(json, 1, () => false));
   }
+}
+
+/** The replacement character may stand for bytes that are not UTF-8, and an unpaired surrogate has no bytes. */
+function isPlainString(value: unknown): value is string {
+  return typeof value === 'string' && value.isWellFormed() && !value.includes('\ufffd');
+}
+
+function hasText(value: string, text: string): boolean {
+  const decoded = (escape: string): string => JSON.parse(`"${escape}"`) as string;
+  return value.includes(text) || value.replace(/\\(u[\da-fA-F]{4}|["\\/bfnrt])/g, decoded).includes(text);
 }
 
 function isOneOf(values: ReadonlySet<unknown>): (json: Buffer, start: number, end: number) => boolean {

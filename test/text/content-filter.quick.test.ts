@@ -169,6 +169,13 @@ test('a filter that could be meant otherwise is refused', () => {
     assert.throws(() => ReadFilter.of({ key } as never), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'key'));
 });
 
+test('a filter tells the key and the strings that a match must have', () => {
+  const where = { a: 'x', b: ['y', 'z'], c: ['7', 7], d: null, e: '\ufffd', f: '\ud800', g: [] };
+  const { key, requiredStrings } = ReadFilter.of({ key: 'k', where })!;
+  assert.deepEqual({ key, requiredStrings }, { key: Buffer.from('k'), requiredStrings: [['x'], ['y', 'z'], []] });
+  assert.deepEqual(ReadFilter.of({ key: null })!.requiredStrings, []);
+});
+
 test('where as text', () => {
   const read = (...texts: string[]) => texts.reduce<Where>((before, text) => readWhere(text, before), {});
   assert.deepEqual(read('a=7', 'b=007', 'c=x=y', 'd=', 'a=null'), {
