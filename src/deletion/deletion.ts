@@ -81,6 +81,8 @@ export interface HousekeepingCounters extends CollectorCounters {
   failures: number;
   /** When the last round without a failure ended, in milliseconds since the epoch. */
   lastSuccessAt: number | undefined;
+  /** Only in a shared store: the milliseconds for which garbage stays, unless a deletion deadline shortens them. */
+  deleteGrace?: number | undefined;
 }
 
 export interface DeletionParts extends Omit<RetentionParts, 'clock' | 'failed'> {
@@ -125,7 +127,9 @@ export class Deletion {
 
   get counters(): HousekeepingCounters {
     const { failures, lastSuccessAt } = this.#housekeeping.stats;
-    return { ...this.#parts.collector.counters, failures: failures + this.#expiry.stats.failures, lastSuccessAt };
+    const { collector, shared } = this.#parts;
+    const counters = { ...collector.counters, failures: failures + this.#expiry.stats.failures, lastSuccessAt };
+    return shared ? { ...counters, deleteGrace: collector.grace } : counters;
   }
 
   /** Sets up what runs after a commit and on the timer. */

@@ -52,6 +52,8 @@ export interface ConsumerSummary {
   deadLetters: number;
   /** The name of their stream. */
   readonly deadLetter?: string;
+  /** The number of failed attempts. It is missing before the first, and in a summary of a release up to 0.9.0. */
+  failures?: number;
   nextRetryAt?: number | undefined;
   /** `text` is an offset in the part `copies`. */
   lastError?: { offset: number; attempt: number; time: number; text: number | undefined };

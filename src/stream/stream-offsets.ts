@@ -21,6 +21,8 @@ export interface ConsumerOffset {
   readonly deadLetters?: number;
   /** The name of their stream, once there are any. */
   readonly deadLetterStream?: string;
+  /** How many of its attempts have failed, once any has. Each has led to a retry or to a dead letter. */
+  readonly failures?: number;
   /** When the next delay of a waiting record ends, in milliseconds since the epoch. */
   readonly nextRetryAt?: number;
   /** The last failed attempt of a consumer of `millrace/consume`. */

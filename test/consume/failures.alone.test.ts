@@ -65,6 +65,19 @@ for (const kind of ['stream', 'feed'] as const) {
     assert.deepEqual(Object.keys((await source.offsets())[0]!.lastError!), ['offset', 'attempt', 'time']);
   });
 
+  test(`${kind}: the list counts every failed attempt, also across restarts`, async (t) => {
+    const store = await openStore(t);
+    const source = await sourceOf(store, kind);
+    const stream = await store.stream('s');
+    const options = { attempts: 3, backoff: () => 0, failed: () => undefined, untilIdle: true };
+    await stream.appendMany(keyed('a0', 'b0'));
+    await consume(source, 'c', (_, { attempt }) => attempt > 1 || fail(), options);
+    assert.partialDeepStrictEqual(await source.offsets(), [{ failures: 2, deadLetters: 0 }]);
+    await stream.append('c0');
+    await consume(source, 'c', fail, options);
+    assert.partialDeepStrictEqual(await source.offsets(), [{ failures: 5, deadLetters: 1 }]);
+  });
+
   test(`${kind}: untilIdle ends on an empty source, and includes what handlers append`, async (t) => {
     const store = await openStore(t);
     const [source, stream] = [await sourceOf(store, kind), await store.stream('s')];

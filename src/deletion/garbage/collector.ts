@@ -129,6 +129,11 @@ export class Collector {
     return { isOwner, keptBytes: bytes, deadlineOverdue: this.#overdue };
   }
 
+  /** The length of the constructor's `grace`, before deletion deadlines shorten it. */
+  get grace(): number | undefined {
+    return this.#grace?.length;
+  }
+
   /** The shortest deletion deadline of any stream or any waiting garbage, in milliseconds, or `Infinity`. */
   get deadline(): number {
     return this.#deadline;

@@ -144,7 +144,7 @@ export class ConsumerStates implements ConsumerTies {
     for (const { name } of states) {
       const summary = await unlessGone(this.#summary(name), undefined);
       if (summary === undefined) continue;
-      const { reference, deadLetters, deadLetter, nextRetryAt, lastError } = summary;
+      const { reference, deadLetters, deadLetter, failures, nextRetryAt, lastError } = summary;
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
       // Predict what the consumer will do at its next start. If its offset was moved back, it drops the waiting records
       // after that offset. If the offset was moved forward, at least past the last record that it has finished, it
@@ -163,6 +163,7 @@ export class ConsumerStates implements ConsumerTies {
         waiting,
         deadLetters,
         ...(deadLetters > 0 && deadLetter !== undefined && { deadLetterStream: deadLetter }),
+        ...(failures !== undefined && { failures }),
         ...(waiting > 0 && nextRetryAt !== undefined && { nextRetryAt }),
         ...(lastError !== undefined && { lastError: await this.#withText(prefixOf(sourceId, reference), lastError) }),
       });

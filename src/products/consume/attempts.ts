@@ -146,7 +146,8 @@ export class Attempts {
   #report(error: unknown, record: SourceRecord, failure: Failure): void {
     const { consumer, backlog } = this.#parts;
     const [{ source }, { failed, reference, subject }] = [consumer, consumer.settings];
-    backlog.failure = { record, attempt: failure.attempt, error, time: source.clock.now() };
+    const count = (backlog.failure?.count ?? 0) + 1;
+    backlog.failure = { record, attempt: failure.attempt, error, time: source.clock.now(), count };
     source.tellFailure(reference, isError(error) ? error : new Error(reasonOf(consumer, error), { cause: error }));
     if (failed !== undefined)
       new Promise((resolve) => resolve(failed(error, source.view(record), failure))).catch(consumer.fail);

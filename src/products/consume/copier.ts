@@ -13,6 +13,8 @@ export interface FailedAttempt {
   readonly attempt: number;
   readonly error: unknown;
   readonly time: number;
+  /** The attempts that have failed since the last save, with this one. */
+  readonly count: number;
 }
 
 /** The ids of the streams whose records may be copied, by `record.stream`. */
@@ -53,10 +55,12 @@ export class Copier {
     return ids;
   }
 
-  storeFailure({ record, attempt, error, time }: FailedAttempt, ids: StreamIds): void {
+  storeFailure({ record, attempt, error, time, count }: FailedAttempt, ids: StreamIds): void {
     const [journal, streamId] = [this.#journal, ids.get(record.stream)];
     const text = streamId === undefined ? undefined : journal.addErrorText(reasonOf(this.#consumer, error), streamId);
     journal.summary.lastError = { offset: placeOf(record), attempt, time, text };
+    // A summary without the count may have dead letters, each of which has failed at least once.
+    journal.summary.failures = (journal.summary.failures ?? journal.summary.deadLetters) + count;
   }
 
   /** `items` ascend, and all records between them are handled. */

@@ -241,6 +241,7 @@ function consumerSchemas(): Schemas {
       'waiting?': whole('Records up to `offset` that are not finished. Only for a consumer of `millrace/consume`.'),
       'deadLetters?': whole('Records that have become dead letters so far. Only for a consumer of `millrace/consume`.'),
       'deadLetterStream?': string('The stream of the dead letters, once there are any.'),
+      'failures?': whole('Attempts that have failed so far, once there are any. Each led to a retry or a dead letter.'),
       'nextRetryAt?': number('When the next delay of a waiting record ends, in milliseconds since the epoch.'),
       'lastError?': ref('ConsumerError'),
     }),
