@@ -1,7 +1,9 @@
 /**
  * The header of a block, whose frames are closed together and share one checksum. The header lies in the ring itself,
  * in front of the frames, so that the bytes in memory are the bytes on disk. The producer writes all fields except the
- * two that are marked as the WAL worker's. See `docs/internals/formats/wal.md`.
+ * two that are marked as the WAL worker's. A compressed block is a copy of such a block, in whose header the compressor
+ * and the WAL worker also change the version, the position, the payload bytes and the home. See
+ * `docs/internals/formats/wal.md`.
  *
  * ```
  *   0 checksum u64     xxh64 of bytes [8, 64 + payloadBytes), seeded by slot sequence and position      (WAL worker)
@@ -88,8 +90,8 @@ export function writeBlockHeader(view: DataView, at: number, block: ProducedBloc
 }
 
 /**
- * Updates the header after the block's frames have changed. The version is written first, so the header stays valid if
- * the thread is terminated between the two writes.
+ * Changes the payload's length in a header that is already written. The version is written first, so the header stays
+ * valid if the thread is terminated between the two writes.
  */
 export function resizeBlock(view: DataView, at: number, payloadBytes: number, hasHeaders: boolean): void {
   if (hasHeaders) view.setUint16(at + VERSION, BLOCK_VERSION_HEADERS, true);
@@ -137,7 +139,7 @@ export function readBlockHeader(view: DataView, at: number): BlockHeader {
   };
 }
 
-/** Reads only the payload's length, without validation. It is for stepping through blocks that this process wrote. */
+/** Reads only the payload's length, without validation. The caller must know that a block begins at `at`. */
 export function payloadBytesAt(view: DataView, at: number): number {
   return view.getUint32(at + PAYLOAD_BYTES, true);
 }

@@ -11,8 +11,8 @@ import { areaBytes, CONTROL_BYTES, type RingGeometry, ringBytes } from './geomet
 const WORDS_AT: number = CONTROL_BYTES / 2;
 
 /**
- * The word `FLUSHED` names the newest flushed slot generation, and `OWNERS` names that of each area. Both store the
- * sequence plus one, so that zeroed memory names none.
+ * The word `FLUSHED` names the newest flushed slot generation, and `OWNERS` the one that last took each area. Both
+ * store the sequence plus one, so that zeroed memory names none.
  */
 const FLUSHED = 0;
 const OWNERS = 1;
@@ -27,7 +27,7 @@ export interface Area {
   readonly end: number;
   /** The index up to which `end` may grow. */
   readonly limit: number;
-  /** The uncompressed size of the data that the flush can take from this area without compressing it again. */
+  /** Estimates the uncompressed size of the data that the flush can take from here without compressing it again. */
   readonly reusedBytes: number;
 }
 
@@ -76,8 +76,8 @@ export class CompressedAreas {
   }
 
   /**
-   * The store's thread calls this when a flush has finished. It frees the areas of that slot generation and of all
-   * older ones.
+   * The store's thread calls this when a slot generation's flush is committed. It frees the areas of that slot
+   * generation and of all older ones.
    */
   release(slotSequence: number): void {
     this.#store(FLUSHED, slotSequence + 1);

@@ -33,7 +33,7 @@ export class Doorbell {
     this.#clock = clock;
   }
 
-  /** Called by producers after they published something. Costs a system call only while the worker sleeps. */
+  /** Called after publishing something for a worker. It costs a system call only while a worker sleeps. */
   ring(): void {
     Atomics.add(this.#words, BELL, 1);
     if (Atomics.load(this.#words, SLEEPING) !== 0) Atomics.notify(this.#words, BELL);
@@ -49,8 +49,8 @@ export class Doorbell {
 
   /**
    * Blocks until the bell's count differs from `seen`, for at most `timeout` milliseconds. Waking a sleeping thread
-   * takes a quarter as long as a small WAL write with its sync. So the worker spins first if its last wait was short,
-   * as when a caller awaits each append.
+   * takes a quarter as long as a small WAL write with its sync. So a worker that has a `clock` spins first if its last
+   * wait was short, as when a caller awaits each append.
    */
   sleep(seen: number, timeout: number): void {
     const begun = this.#clock?.monotonic() ?? 0;

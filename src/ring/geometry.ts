@@ -1,7 +1,7 @@
 /**
  * The layout of a ring's shared memory: 64 KiB of shared words, then slots of equal size, and optionally one area for
- * each slot's compressed blocks. Each slot mirrors one WAL file: it has the same bytes at the same positions, and
- * leaves room for the file's header in its first page. The two differ only where blocks are written compressed.
+ * each slot's compressed blocks. In a store with a WAL, each slot mirrors one WAL file. A block has the same bytes and
+ * position in both, unless it is written compressed, and the slot's first page is for the file's header.
  */
 import { assert } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';

@@ -11,7 +11,7 @@ import { LANE_WORDS_BYTES } from './lane-words.ts';
 /** The byte index of this file's words, which follow those of `LaneWords`. */
 const WORDS_AT: number = (3 * CONTROL_BYTES) / 8;
 assert(LANE_WORDS_BYTES <= WORDS_AT, 'the words of the last slot end in front of these');
-/** Groups of words lie 128 bytes apart, so that words with different writers share no cache line. */
+/** Groups of words lie 128 bytes apart, so that they share no cache line. */
 const WORD_STRIDE = 16;
 
 const SERVED = 0 * WORD_STRIDE;
@@ -37,8 +37,9 @@ export class HandoverWords {
   }
 
   /**
-   * Whether a running compressor knows this lane. The compressor writes the word, and the store's thread does so while
-   * no compressor runs.
+   * Whether a compressor serves this lane. The compressor sets the word when it receives the lane. If `wal.compression`
+   * is `always`, the store's thread already sets it when it sends the lane, so that blocks wait for the compressor to
+   * start. Both threads clear it when the compressor exits.
    */
   get served(): boolean {
     return this.#load(SERVED) !== 0;
@@ -53,9 +54,9 @@ export class HandoverWords {
   }
 
   /**
-   * The WAL worker calls this when it wants a compressor to be started. Returns whether it is the first request since
-   * the last compressor exited. The flag is shared, and cleared with `served`, because a compressor may start and exit
-   * between two WAL writes, and the WAL worker would not notice that it must ask again.
+   * The WAL worker calls this when it wants a compressor to be started. Returns whether it is this lane's first request
+   * since the last compressor exited. The flag is shared, and cleared with `served`, because a compressor may start and
+   * exit between two WAL writes, and the WAL worker would not notice that it must ask again.
    */
   ask(): boolean {
     return Atomics.exchange(this.#words, ASKED, 1n) === 0n;
@@ -89,7 +90,7 @@ export class HandoverWords {
 
   /**
    * `nextBlock` with its slot generation and position. Only the thread that has the lane may use this, because the
-   * three words are not read or written atomically.
+   * three words are not read or written in one step.
    */
   get next(): BlockPlace {
     return { block: this.nextBlock, slotSequence: this.#load(SLOT_SEQUENCE), position: this.#load(POSITION) };

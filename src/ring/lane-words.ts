@@ -1,10 +1,9 @@
 /**
  * The words that a lane's producer, the WAL worker and the store's thread share at the start of the ring. Each word has
- * one writer, except that the WAL worker may close a parked block. Words that change often have cache lines of their
- * own. Accesses use `Atomics`, and so are sequentially consistent, unless a method says otherwise.
+ * one writer at a time, except that the WAL worker may close a parked block. Words that change often have cache lines
+ * of their own. Accesses use `Atomics`, and so are sequentially consistent, unless a method says otherwise.
  *
- * Appends need no messages. Messages to and from the WAL worker only add lanes, erase old records from WAL files, stop
- * it and report its status, and their order relative to these words never matters.
+ * A diskless store has no WAL worker, so these words never show its blocks as durable.
  *
  * A counter holds only the low bits of a sequence that never decreases, and `widen` restores the rest.
  */
@@ -15,8 +14,8 @@ import { FLUSH_REASONS, type FlushReason } from '../base/channels.ts';
 import { SLOT_BYTES_MAX, SLOTS_MAX } from '../limits/limits.ts';
 
 /**
- * Words lie 128 bytes apart, because processors fetch cache lines in pairs. Two words in one pair would make it move
- * back and forth between the cores that write them.
+ * Words that change often lie 128 bytes apart, because processors fetch cache lines in pairs. Two words in one pair
+ * would make it move back and forth between the cores that write them.
  */
 const WORD_STRIDE = 32;
 
@@ -92,8 +91,8 @@ export class LaneWords {
   }
 
   /**
-   * Sets the counters of closed and of durable blocks to `nextBlock`, and clears the flags. Call it before any other
-   * thread sees the ring.
+   * Sets the counters of closed and of durable blocks to `nextBlock`, and clears the failure, the commit time and the
+   * backlog. Call it before the lane's first append.
    */
   reset(nextBlock: number): void {
     this.publishClosed(nextBlock);
@@ -114,8 +113,9 @@ export class LaneWords {
   }
 
   /**
-   * The lane's thread calls this before an append, to mark the stream as part of the backlog. A trim must wait for its
-   * stream's earlier appends, and has to ask the lane's thread for them only if the stream is marked.
+   * A lane's thread, unless it is the store's, calls this before an append, to mark the stream as part of the backlog.
+   * A trim must wait for its stream's earlier appends, and has to ask the lane's thread for them only if the stream is
+   * marked.
    */
   markBacklog(streamId: number): void {
     const at = backlogWordOf(streamId);
@@ -153,8 +153,8 @@ export class LaneWords {
   }
 
   /**
-   * Like `closedBlocks`, but also counts an open block that has been parked, because that block will be written even if
-   * its thread blocks or dies.
+   * Like `closedBlocks`, but also counts an open block that has been parked, even if it was resumed since. That block
+   * will be written even if the application blocks the producer's thread, or the thread dies.
    */
   promisedBlocks(last: number): number {
     return Math.ceil(this.#progress(last));
@@ -224,9 +224,9 @@ export class LaneWords {
   }
 
   /**
-   * Returns a promise that resolves when more than `seen` blocks are durable, the WAL worker fails or `wake` is called.
-   * Returns `undefined` if the count has already changed. A round trip takes 15 to 25 microseconds this way, and 56 to
-   * 62 through a message port.
+   * Returns a promise that resolves at the next call of `publishDurable`, `publishFailed` or `wake`. Returns
+   * `undefined` if `durableBlocks` already differs from `seen`. A round trip takes 15 to 25 microseconds this way, and
+   * 56 to 62 through a message port.
    */
   waitDurable(seen: number): Promise<unknown> | undefined {
     const wait = Atomics.waitAsync(this.#words, DURABLE_BLOCKS, (seen % TWO_POW_32) | 0);
@@ -234,8 +234,8 @@ export class LaneWords {
   }
 
   /**
-   * Blocks the calling thread until all closed blocks are durable, the WAL worker fails, or one write takes over
-   * `patience` milliseconds.
+   * Blocks the calling thread until all closed blocks are durable, the WAL worker fails, or no block has become durable
+   * for `patience` milliseconds.
    */
   blockUntilDurable(patience: number): void {
     for (;;) {
@@ -300,10 +300,10 @@ export class LaneWords {
   }
 
   /**
-   * Tells the WAL worker the position at which the slot generation `slotSequence` ended. Returns `NOT_ENDED` if it is
-   * not sealed, and `RECYCLED` if a later generation of the same slot has been sealed. The word names its slot
-   * generation because the producer may go all around the ring while the WAL worker is idle, and the worker must not
-   * mistake a later end for this one.
+   * Returns the position at which the slot generation `slotSequence` ended. Returns `NOT_ENDED` if it is not sealed,
+   * and `RECYCLED` if a later generation of the same slot has been sealed. The word names its slot generation because
+   * the producer may go all around the ring while the WAL worker is idle, and the worker must not mistake a later end
+   * for this one.
    */
   slotEnd(slotIndex: number, slotSequence: number): number {
     const word = Atomics.load(this.#words, slotEndWord(slotIndex)) >>> 0;
@@ -327,8 +327,9 @@ export class LaneWords {
   }
 
   /**
-   * The store's thread sets a size up to `slotBytes` at which the slot is sealed and its WAL file should stop growing,
-   * for example because the disk is small. It is rounded down to pages.
+   * The store's thread sets a size at which the slot counts as full and its WAL file, if any, should stop growing, for
+   * example because the disk is small. The size is rounded down to pages. The producer reads it when it begins a slot
+   * generation, whose first block may still exceed it.
    */
   publishSlotLimit(slotIndex: number, bytes: number): void {
     Atomics.store(this.#words, SLOT_LIMITS + slotIndex * WORD_STRIDE, Math.floor(bytes / PAGE_BYTES));
@@ -364,7 +365,7 @@ export class LaneWords {
     if (end > this.touchedBytes(slotIndex)) this.#words[TOUCHED + slotIndex] = alignUp(end, PAGE_BYTES);
   }
 
-  /** Returns the position from which the slot has never been written. */
+  /** Returns the position from which the slot has not been written since the ring was allocated or zeroed. */
   touchedBytes(slotIndex: number): number {
     return this.#words[TOUCHED + slotIndex] as number;
   }

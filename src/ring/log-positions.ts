@@ -10,7 +10,7 @@ export class LogPositions {
   readonly #geometry: RingGeometry;
   /**
    * The log position at which each slot generation begins, from the one numbered `#oldest` to the current one. That
-   * covers all that may still be in the ring.
+   * covers all that may still be in the ring, except those that were loaded from the WAL.
    */
   readonly #starts: number[] = [0];
   #oldest: number;

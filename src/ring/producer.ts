@@ -4,13 +4,13 @@
  * *producer* is whichever thread appends to the lane, and the *store's thread* is the one that opened the store.
  *
  * A ring is divided into slots (`geometry.ts`), which are used in rotation. One use of a slot is a *slot generation*.
- * It holds *blocks* (`block-format.ts`), each a checksummed series of *frames*, which are encoded records. Slot
- * generations and blocks have rising *sequence* numbers. A *position* counts bytes in a slot, an *index* in the whole
- * ring, and a *log position* in all that the lane has written (`log-positions.ts`).
+ * It holds *blocks* (`block-format.ts`), each a series of *frames*, which encode records, tracking updates and
+ * truncations. Slot generations and blocks have rising *sequence* numbers. A *position* counts bytes in a slot, an
+ * *index* in the whole ring, and a *log position* in all that the lane has written (`log-positions.ts`).
  *
  * The threads coordinate through *words*, which are integers in the ring's first 64 KiB (`lane-words.ts`), and wake the
- * WAL worker with the *doorbell* (`doorbell.ts`). On a slow disk, a third thread, the *compressor*, compresses blocks
- * before they are written (`handover-words.ts`, `compressed-areas.ts`).
+ * WAL worker with the *doorbell* (`doorbell.ts`). A third thread, the *compressor*, may compress blocks before they are
+ * written (`handover-words.ts`, `compressed-areas.ts`).
  *
  * Every byte has one writer at a time, and no thread sees a partial write, because a block passes through four states:
  * 1. **Open.** The producer writes frames and the header.
@@ -20,6 +20,8 @@
  *    durable.
  * 4. **Released.** The slot's segment is stored and readers no longer use the slot, so the producer may overwrite it.
  *    If no slot is free, the ring is *full*.
+ *
+ * A diskless store has a ring but no WAL worker. Its blocks get no checksum, and a slot is flushed once it is sealed.
  *
  * Several *ticks* (callbacks of the event loop, each with its promise callbacks) can share a block. Whenever the
  * application's code runs, such a *shared* block is *parked*: it is complete and valid, and the WAL worker may close
@@ -40,8 +42,8 @@ import { LaneWords } from './lane-words.ts';
 import { LogPositions } from './log-positions.ts';
 
 /**
- * The sequences of a lane's first slot generation and first block. Recovery supplies them, and both are 0 in a new
- * store.
+ * The sequences of the slot generation and the block with which an opened lane begins. Both are 0 in a new or diskless
+ * store, and otherwise come from the WAL. A value named `flushed` has the last flushed sequences instead.
  */
 export interface LaneStart {
   readonly slotSequence: number;
@@ -55,7 +57,10 @@ export interface LaneIdentity {
 
 /** Is told of each step that a `RingProducer` takes, synchronously. */
 export interface ProducerObserver {
-  /** Called before the open block is closed or parked. This may be the observer's last chance to write into it. */
+  /**
+   * Called before the open block is parked, and before it is closed unless it is parked then. This may be the
+   * observer's last chance to write into it.
+   */
   closing(): void;
   /**
    * Called when a block has been closed. `nextBlock` is the next block's sequence, and `logEnd` the log position of the
@@ -195,19 +200,20 @@ export class RingProducer {
     return this.#slotSequence - this.geometry.slots > this.#released;
   }
 
-  /** The bytes that can still be added to the open block. */
+  /** The bytes that can still be added to the open block. It is negative while the block is parked. */
   get room(): number {
     return this.#blockLimit - this.#position;
   }
 
-  /** Whether `bytes` more can be added to the open block. */
+  /** Whether `bytes` more can be added to the open block. Nothing fits while the block is parked. */
   fits(bytes: number): boolean {
     return this.#position + bytes <= this.#blockLimit;
   }
 
   /**
-   * Finds room for `bytes` in one block and returns its index in the ring, or -1 if the ring is full. It closes the
-   * open block, and seals the slot, if they lack the room. The caller then takes the space with `advance`.
+   * Finds room for `bytes` in one block and returns its index in the ring, or -1 if the ring is full or the limit of
+   * `within` is reached. It closes the open block, and seals the slot, if they lack the room. The caller then takes the
+   * space with `advance`.
    */
   reserve(bytes: number): number {
     if (this.fits(bytes) || (this.#resume() && this.fits(bytes))) return this.#position;
@@ -244,7 +250,7 @@ export class RingProducer {
     this.#position = end;
   }
 
-  /** Sets aside `bytes` of the open block's room until it is closing. */
+  /** Sets aside `bytes` of the open block's room for what the observer writes in `closing`. */
   withhold(bytes: number): void {
     assert(this.fits(bytes), 'space was not reserved');
     this.#blockLimit -= bytes;
@@ -270,9 +276,9 @@ export class RingProducer {
   }
 
   /**
-   * Called after an append. Closes the open block in the middle of a tick if the WAL worker has nothing else of this
-   * lane to write, so that encoding and writing overlap. It checks once for every 64 KiB, and never closes a shared
-   * block for this reason.
+   * Called after an append. It calls `repark`, and then closes the open block in the middle of a tick if the WAL worker
+   * has nothing else of this lane to write, so that encoding and writing overlap. It checks once for every 64 KiB, and
+   * never closes a shared block or one of a diskless store for this reason.
    *
    * `elapsed` returns the milliseconds since the tick began. The block stays open until the tick has lasted as long as
    * a commit takes. A shorter tick is likely to end soon, and its remaining appends would then wait for this block's
@@ -290,8 +296,9 @@ export class RingProducer {
   }
 
   /**
-   * Parks a shared block again. Every appending call does this before it returns, because the application may then
-   * block the thread, which must not keep the appends of earlier ticks off the disk.
+   * Parks a shared block again, or closes it if the tick has made too many calls. Every appending call does this before
+   * it returns, because the application may then block the thread, which must not keep the appends of earlier ticks off
+   * the disk.
    */
   repark(): void {
     this.#calls += 1;
@@ -316,6 +323,7 @@ export class RingProducer {
 
   /**
    * Called after a tick. Leaves the block open for later ticks, and lets the WAL worker close it if none comes in time.
+   * The block is closed instead if it is empty, the tick has made too many calls, or `#gate` is shut.
    */
   park(): void {
     this.#park();
@@ -335,7 +343,10 @@ export class RingProducer {
     if (!this.words.park(this.#blockSequence)) this.#doorbell.ring();
   }
 
-  /** Publishes the open block to the WAL worker. Returns whether there was one. */
+  /**
+   * Closes the open block, and publishes it to the WAL worker unless `#gate` is shut. Returns false if no block is
+   * open, or if it is empty and therefore dropped.
+   */
   closeBlock(): boolean {
     if (this.#blockStart === NO_BLOCK) return false;
     if (this.#parkedLimit === 0) this.#complete();

@@ -51,10 +51,10 @@ export class SpareRings {
   }
 
   /**
-   * Keeps the newest spare rings from the garbage collector until the returned function is called, which must happen
-   * only once. Each writable store does this while it is open, because it keeps worker threads alive whose uncollected
-   * garbage may still refer to a spare ring. If only this thread collected that ring, its memory would be neither freed
-   * nor reusable.
+   * Keeps the newest rings that are given back from now on from the garbage collector, until the returned function is
+   * called, which must happen only once. Each writable store does this while it is open, because it keeps worker
+   * threads alive whose uncollected garbage may still refer to a spare ring. If only this thread collected that ring,
+   * its memory would be neither freed nor reusable.
    */
   hold(): () => void {
     this.#holders += 1;
