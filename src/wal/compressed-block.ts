@@ -1,7 +1,7 @@
 /**
  * The payload of a compressed block (format version 2 or 4 in the block header) is a sequence of pieces. Each piece
- * holds whole frames and is compressed by itself, so that the flush can store it as a chunk. It begins with this
- * header:
+ * holds whole frames and is compressed by itself, so that the flush can store a large piece of one stream as a chunk.
+ * It begins with this header:
  *
  * ```
  *   0 raw bytes u32      of the piece's frames

@@ -1,8 +1,8 @@
 /**
- * Decides when a lane's blocks are compressed before they are written: while there is a backlog, the disk is slow and
- * the data shrinks. The compressor then prepares the next write while the WAL worker waits for the previous one. With 1
- * KiB JSON records and 4,096 appends in flight, compression gives 1.46 times the append rate for the same CPU time, and
- * takes 25 MiB of memory.
+ * Decides when the mode `auto` compresses a lane's blocks before they are written: while there is a backlog, the disk
+ * is slow and the data shrinks. The compressor then prepares the next write while the WAL worker waits for the previous
+ * one. With 1 KiB JSON records and 4,096 appends in flight, compression gives 1.46 times the append rate for the same
+ * CPU time, and takes 25 MiB of memory.
  *
  * The disk counts as slow below one of two fixed speeds. If the flush *reuses* the compressed pieces as chunks,
  * compression only moves work to another thread, and pays unless the disk is faster than that thread. If the flush has
@@ -19,7 +19,7 @@
  */
 import { GIB, KIB, MIB } from '../limits/limits.ts';
 
-/** A lane has a backlog when this many bytes of closed blocks wait to be written. */
+/** A lane has a backlog when this many bytes of closed blocks in one slot wait to be written. */
 export const BACKLOG_BYTES: number = 768 * KIB;
 /** Compression ends after `SHALLOW_WRITES` writes in a row that each found fewer than `SHALLOW_BYTES` waiting. */
 const SHALLOW_BYTES: number = 256 * KIB;
@@ -77,9 +77,9 @@ export class CompressionPolicy {
   }
 
   /**
-   * Whether compression should begin. `waiting` is the size of the closed blocks that are not written yet.
-   * `reusedShare` returns the share of them that the flush would reuse, and is called only if needed, because it walks
-   * their frames.
+   * Whether compression should begin. `waiting` is the size of the unwritten closed blocks in the slot that is being
+   * written, which the caller stops counting at `BACKLOG_BYTES`. `reusedShare` returns the share of them that the flush
+   * would reuse, and is called only if needed, because it walks their frames.
    */
   wouldBegin(waiting: number, reusedShare: () => number): boolean {
     if (waiting < BACKLOG_BYTES || this.#pauseBytes > 0 || this.#speeds.length < SAMPLES) return false;
@@ -93,7 +93,9 @@ export class CompressionPolicy {
     this.#shallowWrites = 0;
   }
 
-  /** Whether compression should end. While it is on, the caller asks exactly once before each write. */
+  /**
+   * Whether compression should end. Each call counts as one write, so the caller asks only when it is about to write.
+   */
   ends(waiting: number, reusedShare: () => number): boolean {
     this.#shallowWrites = waiting < SHALLOW_BYTES ? this.#shallowWrites + 1 : 0;
     if (this.#unshrunkBytes >= UNSHRUNK_BYTES_MAX) this.#pauseBytes = PAUSE_BYTES;

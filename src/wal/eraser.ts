@@ -1,8 +1,8 @@
 /**
  * Overwrites with zeros the parts of the slot files that recovery no longer needs, because a stream's *deletion
  * deadline* limits how long its removed records may stay on any disk. The WAL worker erases in steps between its
- * commits, so erasure needs no lock. No file records what is erased, so the first erasure after each opening reads all
- * slot files to find what is left. `src/deletion/wal` decides when to erase.
+ * commits, so erasure needs no lock. No file records what is erased, so the first erasure after each opening goes
+ * through all slot files. `src/deletion/wal` decides when to erase.
  *
  * These designs were rejected:
  *
@@ -46,7 +46,7 @@ export interface FileRange {
   to: number;
 }
 
-/** What the eraser needs of a lane that the WAL writer serves. Lanes that it does not serve are fully flushed. */
+/** What the eraser needs of a lane that the WAL writer serves. All other lanes must be fully flushed. */
 export interface WrittenLane {
   handleOf(slotIndex: number): SlotWriteHandle;
   /**

@@ -147,9 +147,7 @@ export class Handover {
     return place.position - next.position;
   }
 
-  /**
-   * Of the `bytes` bytes of blocks from `next` on, returns the share that the flush would not have to compress again.
-   */
+  /** Estimates the share of the `bytes` bytes of blocks from `next` on that the flush would not compress again. */
   #reusedShare(next: BlockPlace, bytes: number): number {
     let reusedBytes = 0;
     for (let place = next; place.position < next.position + bytes; place = this.#behind(place)) {

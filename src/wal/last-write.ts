@@ -1,8 +1,8 @@
 /**
- * Recovery writes the last write of a log once more, unchanged. If the sync of that write failed, the page cache may
- * treat its pages as clean although the disk lacks them, so no later sync would store them. Recovery would accept the
- * blocks, and the next power loss would leave a gap before acknowledged records. All earlier writes were synced before
- * the last one began.
+ * After recovery, the store repeats the last write of the log, unchanged. If the sync of that write failed, the page
+ * cache may treat its pages as clean although the disk lacks them, so no later sync would store them. Recovery would
+ * accept the blocks, and the next power loss would leave a gap before acknowledged records. All earlier writes were
+ * synced before the last one began.
  *
  * Rewriting the whole log would slow every opening after a kill, and protect nothing more. Flushing the recovered
  * records instead would make `open()` wait for the object store.

@@ -47,9 +47,9 @@ export interface LogWalk {
 
 /**
  * Groups the blocks of each slot into the slot generations after `flushed`, oldest first. A slot generation that left
- * no valid block is listed as empty. Only the newest slot generation of each slot counts. A block is also dropped if a
- * newer slot generation has a block with the same or a lower block sequence. The dropped block is the remnant of a torn
- * write, after which the lane used its block sequence again.
+ * no valid block is listed as empty, if a newer one left any. Only the newest slot generation of each slot counts. A
+ * block is also dropped if a newer slot generation has a block with the same or a lower block sequence. The dropped
+ * block is the remnant of a torn write, after which the lane used its block sequence again.
  */
 export function slotGenerationsOf(slots: readonly (readonly FoundBlock[])[], flushed: number): SlotGeneration[] {
   const bySequence = new Map<number, readonly FoundBlock[]>();

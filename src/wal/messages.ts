@@ -71,5 +71,8 @@ export type WalReply =
   | { readonly type: 'failed'; readonly error: ErrorData }
   /** Everything closed before `stop` is durable, and the files are closed. */
   | { readonly type: 'stopped' }
-  /** This follows `stopped`, and says that the worker can be reused: it waits for another store's `WalWorkerData`. */
+  /**
+   * This follows `stopped`, except on Deno, and says that the worker can be reused: it waits for another store's
+   * `WalWorkerData`.
+   */
   | { readonly type: 'idle' };

@@ -1,7 +1,7 @@
 /**
- * Checks that every frame continues its stream exactly where the previous frame ended, unless it is a truncation. A gap
- * means that a bug lost a record between the append and the disk, so the store stops before it acknowledges anything
- * after the gap.
+ * Checks that every frame continues its stream exactly where the previous frame ended. Only a truncation may begin at a
+ * lower offset. A gap means that a bug lost a record between the append and the disk, so the store stops before it
+ * acknowledges anything after the gap.
  */
 import { assert } from '../base/assert.ts';
 import { readUint64 } from '../base/bytes.ts';

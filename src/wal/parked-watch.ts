@@ -1,6 +1,6 @@
 /**
- * An appending thread *parks* a block when an append call returns to the application: it leaves the block ready to be
- * written but not closed, so that later appends can share it. The application may then keep the thread too busy to
+ * An appending thread may *park* a block when an append call returns to the application: it leaves the block ready to
+ * be written but not closed, so that later appends can share it. The application may then keep the thread too busy to
  * close it, so the WAL worker closes a block that stays parked for too long.
  */
 import type { LaneWords } from '../ring/lane-words.ts';

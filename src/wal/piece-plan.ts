@@ -44,7 +44,10 @@ export function planPieces(view: DataView, from: number, to: number): PlannedPie
   return [...pure, ...mixed];
 }
 
-/** Returns the uncompressed size of the pieces that the flush can store as chunks without compressing them again. */
+/**
+ * Returns the uncompressed size of the large pieces of one stream. It estimates how much the flush can store as chunks
+ * without compressing it again.
+ */
 export function reusedBytesOf(pieces: readonly PlannedPiece[]): number {
   return pieces.reduce((sum, { isPure, bytes }) => (isPure && bytes >= REUSED_PIECE_BYTES_MIN ? sum + bytes : sum), 0);
 }

@@ -51,7 +51,10 @@ export interface RecoveryInput extends LanePlace {
    * deleted.
    */
   readonly stored: (streamId: number) => StreamPosition | undefined;
-  /** Where the lane resumes, if it has a valid shutdown marker. Recovery then reads only the files' headers. */
+  /**
+   * Where the lane resumes, if a shutdown marker or its creation just now shows that it has nothing to recover.
+   * Recovery then reads only the files' headers.
+   */
   readonly clean?: LaneStart | undefined;
   /** Skip corruption and report it, instead of refusing to open. */
   readonly salvage: boolean;
@@ -65,23 +68,28 @@ export interface StreamPosition {
   readonly epoch: number;
 }
 
-/** What recovery found in a lane's log when the store was opened. */
+/**
+ * What recovery found in a lane's log when the store was opened. The store's report adds up the counts of all lanes.
+ */
 export interface RecoveryReport {
   /** The lane of the log. Lane 0 is that of the thread that opened the store. */
   readonly lane: number;
-  /** Blocks that were read. */
+  /** The number of unflushed blocks in the log. */
   readonly blocks: number;
-  /** Frames in those blocks. */
+  /** The number of frames recovered from those blocks, which leaves out deleted streams. */
   readonly frames: number;
-  /** User records in those blocks that no segment held. */
+  /** The number of user records in those frames. */
   readonly records: number;
   /** The label of the recovery rule that ended the log (see `docs/internals/recovery-rules.md`). */
   readonly endedBy: string;
   /** What a salvage skipped. */
   readonly damages: readonly Corruption[];
-  /** Offsets of acknowledged records that a salvage had to give up. */
+  /**
+   * Offsets of acknowledged records that a salvage had to give up. A loss is noticed only if its stream continues later
+   * in the log.
+   */
   readonly lost: readonly LostRange[];
-  /** Truncations that a salvage had to give up. */
+  /** Truncations that a salvage had to give up, as far as later frames of their streams reveal them. */
   readonly lostTruncations: readonly LostTruncation[];
 }
 
@@ -175,7 +183,7 @@ type Earlier = readonly Promise<unknown>[];
 /** What recovery found in one slot file. */
 export interface LoadedSlot {
   readonly blocks: readonly FoundBlock[];
-  /** The slot sequences named by the headers of invalid blocks, such as torn writes leave. */
+  /** The slot sequences in the headers of the blocks that the scan did not accept, such as torn or flushed ones. */
   readonly torn: readonly number[];
   readonly usable: boolean;
 }
@@ -217,7 +225,7 @@ async function loadSlot(input: RecoveryInput, slotIndex: number, earlier: Earlie
   const torn = new Set<number>();
   const identity = { lane: input.lane, storeId: input.storeId, flushedSlotGeneration: input.flushed.slotSequence };
   // Scan only as far as the file reaches, so that the rest of the slot takes no physical memory. An unusable file may
-  // have been truncated, so a salvage treats it as if zeros filled the rest of its slot.
+  // have lost its end, so a salvage treats it as if zeros filled the rest of its slot.
   const bytes = usable ? image.subarray(0, stat?.size) : image;
   const noteTorn = (slotSequence: number): unknown => torn.add(slotSequence);
   const found = await inSlices(findBlocksSliced(bytes, identity, noteTorn, undefined, words.touchedBytes(slotIndex)));
@@ -346,8 +354,8 @@ interface CollectedFrames {
 }
 
 /**
- * Lists the frames of the log, and checks that each continues its stream. In a salvage, it also adds substitutes for
- * the frames that corruption has destroyed.
+ * Lists the frames of the log, except those of deleted streams, and checks that each continues its stream. In a
+ * salvage, it also adds substitutes for the frames that corruption has destroyed.
  */
 function* collectFrames(input: RecoveryInput, walk: LogWalk): Sliced<CollectedFrames> {
   const view = new DataView(input.ring);

@@ -1,10 +1,11 @@
 /**
- * A salvage opens a log that has corrupt blocks. Acknowledged offsets must never be assigned again, so a gap in a
- * stream's offsets becomes a `lost` frame, which covers the offsets and holds no record. If a stream instead continues
- * below its end under a higher epoch, a truncation was destroyed, and the salvage adds a truncation to that offset.
+ * A salvage opens a log that has corrupt blocks. A gap in a stream's offsets becomes a `lost` frame, which covers the
+ * offsets and holds no record. If a stream instead continues below its end under a higher epoch, a truncation was
+ * destroyed, and the salvage adds a truncation to that offset. If a stream has no frame after the corruption, nothing
+ * shows what it has lost, and those offsets are assigned again.
  *
- * These substitute frames overwrite the corrupt block in the ring, but not in its file. The flush then stores them in a
- * segment like any other frame.
+ * These substitute frames overwrite the corrupt block in the ring, and never become a valid block of its file. The
+ * flush stores them in a segment like any other frame.
  */
 import { BLOCK_HEADER_BYTES, writeBlockHeader } from '../ring/block-format.ts';
 import { type RingGeometry, slotBase } from '../ring/geometry.ts';
@@ -93,11 +94,11 @@ export class Salvage {
   }
 
   /**
-   * Writes a `lost` frame for the offsets [`from`, `to`) of a stream, or returns `undefined` if no region has room. A
-   * `lost` frame is smaller than any frame with a record, so room runs out only if more is missing than the corrupt
-   * regions could have held. `epoch` must be the stream's epoch at `from`. If the slot generation has no other frame of
-   * the stream, the flushed run gets this epoch, and the coordinator refuses a run whose epoch is lower than the
-   * stream's.
+   * Writes a `lost` frame for the offsets [`from`, `to`) of a stream, or returns `undefined` if no region after the
+   * stream's latest valid frame has room. A `lost` frame is smaller than any frame with a record, so room runs out only
+   * if more is missing than the corrupt regions could have held. `epoch` must be the stream's epoch at `from`. If the
+   * slot generation has no other frame of the stream, the flushed run gets this epoch, and the coordinator refuses a
+   * run whose epoch is lower than the stream's.
    */
   cover(streamId: number, from: number, to: number, epoch: number): RecoveredFrame | undefined {
     const offsetSpan = to - from;

@@ -44,7 +44,7 @@ export interface ScanIdentity {
   readonly flushedSlotGeneration?: number;
 }
 
-/** The block at `position` of the slot image in `bytes`; `undefined` when there is no valid one. */
+/** The block at `position` of the slot image in `bytes`, or `undefined` if it is invalid or skipped as flushed. */
 export function blockAt(bytes: Uint8Array, position: number, identity: ScanIdentity): FoundBlock | undefined {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(position + 8, true) !== BLOCK_MAGIC) return undefined;

@@ -1,8 +1,9 @@
 /**
  * A shutdown marker says that a lane's slot files hold nothing to recover, so that opening need not scan them. The
- * store writes it when it closes with the whole log flushed, and before it creates a lane's files. It removes the
- * marker before the lane's next write. If that removal is lost, the marker is *stale*. So a marker counts only while
- * the place of that next write is untouched, and no acknowledged record depends on the removal.
+ * store writes it when it closes with the lane's whole log flushed and no erasure due, and before it creates the files
+ * of a producer's lane. It removes the marker before the lane's next write. If that removal is lost, the marker is
+ * *stale*. So a marker counts only while the place of that next write is untouched, and no acknowledged record depends
+ * on the removal.
  *
  * Without a marker, it would be unsafe to skip a file just because its first block is flushed: a torn write can leave
  * that old block in front of new ones. A flag in the manifest would cost a sync just as the marker does, and couple the
@@ -91,7 +92,7 @@ export function hasStaleMarker(place: MarkerPlace, flushed: LaneStart): boolean 
 
 /**
  * If the lane has a valid marker, returns a cheap function that tells whether the marker is still valid. That function
- * reads only the page at which the lane's next write would begin.
+ * only checks that the marker exists, and reads the page at which the lane's next write would begin.
  */
 export function watchShutdownMarker(place: LanePlace, flushed: LaneStart): (() => boolean) | undefined {
   const { fileSystem, directory, lane } = place;
@@ -126,8 +127,8 @@ function filesToSearch({ fileSystem, directory, lane, salvage }: MarkerPlace, st
 
 /**
  * Whether the file has a block header of the slot generation `start` or a later one. The first block's header may be
- * corrupt, so the search goes on in reads of `SEARCH_BYTES`. It stops after a read that holds a header of an older slot
- * generation, or whose last page is all zeros. A salvage searches the whole file.
+ * corrupt, so the search goes on in reads of `SEARCH_BYTES`. It stops after such a read if that holds a header of an
+ * older slot generation, or ends with a page of zeros. A salvage searches the whole file.
  */
 function hasHeaderFrom(place: MarkerPlace, path: string, start: LaneStart): boolean {
   const { fileSystem, salvage = false } = place;

@@ -1,6 +1,6 @@
 /**
- * Reads a slot file into the zeroed memory of its slot, and leaves out the stretches without unflushed blocks. A file
- * never shrinks and is mostly flushed blocks or zeros. Reading those too would make the whole slot take physical
+ * Reads a whole slot file, but copies only the stretches with unflushed blocks into its image, the memory of its slot.
+ * A file never shrinks and is mostly flushed blocks or zeros. Copying those too would make the whole slot take physical
  * memory.
  */
 import { alignUp, PAGE_BYTES, viewOf } from '../base/bytes.ts';

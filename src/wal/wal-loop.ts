@@ -79,8 +79,8 @@ export class WalService {
   }
 
   /**
-   * Commits the closed blocks, or grows a file if there are none. Then it takes one step of the erasure, if one is
-   * running. Returns whether there may be more to do.
+   * Makes a commit for each lane that has blocks ready, or else grows a file that needs it. Then it takes one step of
+   * the erasure, if one is running. Returns whether there may be more to do.
    */
   step(): boolean {
     let wrote = false;
@@ -91,7 +91,9 @@ export class WalService {
     return wrote || (this.#erasure !== undefined && !this.#ended);
   }
 
-  /** Closes blocks that appending threads have left open for too long. Returns the milliseconds until the next call. */
+  /**
+   * Closes blocks that appending threads have left parked for too long. Returns the milliseconds until the next call.
+   */
   closeParked(): number {
     return this.#writer.closeParked();
   }

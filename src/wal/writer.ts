@@ -15,7 +15,7 @@
  * 2. The worker may *hand the lane over* to the compressor thread, which then gets each block first (`handover.ts`).
  *    That thread compresses groups of frames, called *pieces*, into an *area*: spare ring memory that belongs to one
  *    slot generation. The option `wal.compression` sets the *mode*: `always`, `never`, or `auto`, which compresses only
- *    while the disk cannot keep up.
+ *    while blocks pile up before a slow disk.
  * 3. `WalWriter` checks the offsets, adds the checksums, and writes and syncs the closed blocks together. That is a
  *    *commit*.
  * 4. It publishes in shared memory how many blocks are durable, and the appending thread acknowledges them.
@@ -23,14 +23,14 @@
  * Between commits, the worker extends files with zeros (`growing-file.ts`) and erases flushed blocks (`eraser.ts`).
  *
  * After a crash, `recovery.ts` reads each file into its slot. It finds the valid blocks in this *image* (`scan.ts`),
- * and then the *log*: the unbroken sequence of unflushed blocks (`log-walk.ts`). It drops a *torn write*, which only
- * partly reached the disk, but refuses corruption unless the user asks for a *salvage* (`salvage.ts`). A *shutdown
- * marker* is a file which says that a lane has nothing to recover.
+ * and then the *log*: the unbroken sequence of unflushed blocks (`log-walk.ts`). A *torn write*, which only partly
+ * reached the disk, is dropped from its first invalid block on. Recovery refuses corruption unless the user asks for a
+ * *salvage* (`salvage.ts`). A *shutdown marker* is a file which says that a lane has nothing to recover.
  *
  * These invariants hold:
  *
  * - A lane has at most one write in flight, within one slot. So only its last write can be torn.
- * - Nothing in a write is acknowledged until all of it is durable, and no write touches a durable, unflushed block.
+ * - Nothing in a write is acknowledged until all of it is durable, and no write changes a durable, unflushed block.
  * - Each block records its *write start*, the position at which its write began. All earlier bytes of the slot
  *   generation were durable by then.
  * - A failed write or sync stops all lanes and is never retried, because nobody knows what the disk then holds.
@@ -188,9 +188,9 @@ class LaneWriter implements WrittenLane {
   }
 
   /**
-   * Writes the closed blocks of the current slot in one call of up to `WRITE_BYTES_MAX`, makes them durable, and tells
-   * the appending thread. Returns the bytes written, or 0 if no block was ready. After it throws, the caller must never
-   * write this lane again.
+   * Writes the next closed blocks of one slot in one call, makes them durable, and tells the appending thread. The call
+   * takes at most `WRITE_BYTES_MAX`, unless a single block is larger. Returns the bytes written, or 0 if no block was
+   * ready. After it throws, the caller must never write this lane again.
    */
   step(): number {
     const closed = this.#words.closedBlocks(this.#next.block);
@@ -370,8 +370,9 @@ export class WalWriter {
 
   /**
    * Closes the blocks that have stayed parked for too long (see `ParkedWatch`), and returns the milliseconds until the
-   * next call is due. A block may stay parked for `PAGE_TIME` plus the time of a commit. If it were closed sooner,
-   * appends that just miss it would wait for its commit and then for their own.
+   * next call is due. From the call that first finds a block parked, the worker waits for `PAGE_TIME` plus the time of
+   * a commit (at most `COMMIT_WAIT_MAX`). If the block were closed sooner, appends that just miss it would wait for its
+   * commit and then for their own.
    */
   closeParked(): number {
     const now = this.#target.clock?.monotonic();
