@@ -38,26 +38,29 @@ export interface FlushJob {
   readonly objects: ObjectStoreDescriptor;
   readonly objectKey: string;
   readonly createdAt: number;
-  /** By stream id, the compression of the streams that do not use the default, which is LZ4. */
+  /** By stream id, the form in which chunks are compressed. A stream without an entry gets the form `'lz4'`. */
   readonly compression: ReadonlyMap<number, ChunkForm>;
   /** The tracking snapshots to write, by stream id. A stream may have one without having any frame in the slots. */
   readonly snapshots: ReadonlyMap<number, TrackingSnapshot>;
   /**
-   * The log start of each stream that still exists, by id. If this is given, the job skips the other streams, and
-   * writes no records for a stream whose records in the slots are all trimmed.
+   * Only for recovered slot generations: by id, the log start of each of the job's streams that still exists. The job
+   * skips the other streams, and writes no records for a stream whose records in the slots are all trimmed.
    */
   readonly logStarts?: ReadonlyMap<number, number> | undefined;
   /** Deleted streams whose records must not be written. Default none. */
   readonly omitted?: ReadonlySet<number>;
   /** Whether the coordinator assigns the offsets at the commit. The frames then have local offsets. */
   readonly relative: boolean;
-  /** Only with `relative`: by stream id, the ascending local offsets at which a new run must start. Default none. */
+  /**
+   * Only with `relative`: by stream id, the ascending local offsets at which a new run must start. Default none. `kept`
+   * overrides this.
+   */
   readonly splits?: ReadonlyMap<number, readonly number[]> | undefined;
   /** Only with `relative`, after a refused commit: the runs to write again. All other records are left out. */
   readonly kept?: KeptRuns | undefined;
   /**
    * Whether the job writes the segment in many small writes, so that the WAL gets the disk in between. The scheduler
-   * asks for that while appends are few.
+   * asks for that only in a store with a WAL, for the store's own lane, while its appends are few.
    */
   readonly gentle: boolean;
   /** If the segment is no larger than this, the job also returns its bytes as `copy`. By default it never does. */
@@ -75,12 +78,12 @@ export interface FlushedRun extends SegmentRun {
 export interface FlushedSegment {
   readonly objectKey: string;
   readonly bytes: number;
-  /** 16 lower-case hexadecimal digits. */
+  /** 16 lower-case hexadecimal digits, or empty if no object was written. */
   readonly checksum: string;
   readonly runs: readonly FlushedRun[];
   /** How many of the records are pages of a feed's index, and not records of the user. Default 0. */
   readonly pages?: number;
-  /** All the bytes of the segment, for the read cache. */
+  /** All the bytes of the segment, for the read cache, if the job's `maxCopyBytes` allows that. */
   readonly copy?: Uint8Array | undefined;
   /** The truncations that may remove records from older segments. The commit applies them. */
   readonly truncations: readonly (StreamTruncation & { readonly streamId: number })[];
@@ -88,7 +91,7 @@ export interface FlushedSegment {
 
 /**
  * Writes the segment, and calls `pause` between the chunks of a run, so that the caller can let other threads use the
- * processor. If it rejects, it leaves no object behind.
+ * processor. If writing fails, it discards the unfinished object.
  */
 export async function runFlushJob(job: FlushJob, objects: ObjectStore, pause?: () => void): Promise<FlushedSegment> {
   const { bytes, groups } = framesOf(job);

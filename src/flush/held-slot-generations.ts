@@ -16,7 +16,10 @@ export class HeldSlotGenerations {
   readonly #held: SealedSlot[] = [];
   #streams = 0;
 
-  /** `slots` is the number of slots in the ring. A slot generation with fewer than `streamsMin` streams is not held. */
+  /**
+   * `slots` is the number of slots in the ring. A slot generation is held only if it has from `streamsMin` to
+   * `HELD_STREAMS_MAX` streams.
+   */
   constructor(slots: number, streamsMin: number) {
     this.#hasRoom = slots >= HELD_SLOTS_MIN;
     this.#streamsMin = streamsMin;

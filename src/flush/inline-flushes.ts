@@ -18,8 +18,8 @@ import { ReservedKeys } from './reserved-keys.ts';
 /** A flush is inline only if its frames take at most this many bytes before compression. */
 const SLOT_GENERATION_BYTES_MAX: number = 128 * KIB;
 /**
- * No flush is inline while the store's inline objects take this much in all. Each object counts as at least one page of
- * the database, so this limits their number too.
+ * No flush is inline while the coordinator's latest answer says that the inline objects take this much in all. Each
+ * object counts as at least one page of the database, so this limits their number too.
  */
 const BACKLOG_BYTES_MAX: number = 256 * MIB;
 /** Flushes ask the coordinator for the total size of the inline objects at most once in this many milliseconds. */
@@ -57,7 +57,7 @@ export class InlineFlushes {
     return flushes;
   }
 
-  /** False while the inline objects in the database have reached their limit. */
+  /** False if the inline objects had reached `BACKLOG_BYTES_MAX` when the coordinator was last asked. */
   get hasRoom(): boolean {
     return this.#hasRoom;
   }

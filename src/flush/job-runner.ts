@@ -1,6 +1,6 @@
 /**
- * The interface through which flush jobs are run. A store runs them on worker threads, and simulation tests on the
- * calling thread.
+ * The interface through which flush jobs are run. A store usually runs them on worker threads, and simulation tests on
+ * the calling thread.
  */
 import type { ErrorData } from '../errors/millrace-error.ts';
 import type { RequestTally } from '../object/request-tally.ts';

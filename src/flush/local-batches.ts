@@ -45,12 +45,13 @@ export function* splitsOf(batches: readonly LocalBatch[]): Sliced<Map<number, nu
 }
 
 /**
- * Commits an object with its batches, and tells each batch whether it was accepted. `runs` are the runs of `commit` as
- * the job wrote them, with their local offsets.
+ * Commits an object with its batches, and tells each batch its verdict, once that is final. `runs` are the runs of
+ * `commit` as the job wrote them, with their local offsets.
  *
- * In the returned answer, `refused` marks only the runs that must be flushed again: those whose publisher another
- * process has used, and the later runs of their streams. A batch that was refused for following such a run gets no call
- * of `judged`, and is tried again with that run. Any other refusal of a batch is final, so its runs are not marked.
+ * In the returned answer, `refused` marks only the runs that may be flushed again. If another process has used a run's
+ * publisher, the coordinator refuses that run, and to keep the order, also the later runs and batches of its stream.
+ * The same then goes for the other streams of those batches. Such a batch gets no call of `judged`, and is tried again.
+ * Any other refusal of a batch is final, so its runs are not marked.
  */
 export async function commitLocalBatches(
   coordinator: Pick<Coordinator, 'commitBatches'>,

@@ -1,7 +1,7 @@
 /**
- * Lets a flush reuse the compression that was done for the WAL. The WAL compresses a block in *pieces*, each a group of
- * frames, and keeps them in an area of the ring. A piece that holds only one stream's records can become a chunk of the
- * segment without being compressed again.
+ * Lets a flush reuse the compression that was done for the WAL. If the WAL compresses a block, it does so in *pieces*,
+ * each a group of frames, and keeps them in an area of the ring. A large piece that holds only one stream's records can
+ * become a chunk of the segment without being compressed again.
  */
 import { assert } from '../base/assert.ts';
 import { REUSED_PIECE_BYTES_MIN } from '../limits/limits.ts';
@@ -22,7 +22,7 @@ export interface LoggedPiece {
 export class LoggedPieces {
   readonly #ring: SharedArrayBuffer;
   readonly #view: DataView;
-  /** The reusable pieces, by the position of their first frame in the ring. */
+  /** The pieces that have shrunk and are large enough for a chunk, by the position of their first frame in the ring. */
   readonly #pieces = new Map<number, Piece>();
 
   constructor(ring: SharedArrayBuffer, geometry: RingGeometry, slots: readonly SealedSlot[]) {
@@ -39,8 +39,9 @@ export class LoggedPieces {
 
   /**
    * Returns the piece that consists exactly of `frames[index]` and zero or more of the stream's following frames.
-   * Returns `undefined` if the piece also holds a frame of tracking, another stream's frame, or records that have since
-   * been truncated. It does so too if the piece has several frames that together exceed `rawBytesMax`.
+   * Returns `undefined` if none of `#pieces` begins with that frame, or if the piece also holds a frame of tracking,
+   * another stream's frame, or records that have since been truncated. It does so too if the piece has several frames
+   * that together exceed `rawBytesMax`.
    */
   at({ frames, truncatedAt }: SettledFrames, index: number, rawBytesMax: number = Infinity): LoggedPiece | undefined {
     const first = frames[index] as number;

@@ -1,6 +1,7 @@
 /**
- * Writes one stream's frames as a run. A tracking snapshot, if there is one, comes first, and then the records. A
- * tracking delta is attached to the last chunk of records, or gets its own chunk if the run has no records.
+ * Writes one stream's frames as a run. A tracking snapshot, if there is one, comes first, and then the records. Without
+ * a snapshot, a store with a WAL attaches the tracking delta to the last chunk of records, or gives it a chunk of its
+ * own if the run has no frames.
  */
 import { truncatedFrame } from '../record/frame-truncation.ts';
 import { FRAME_FIELD } from '../record/frame-format.ts';
@@ -46,9 +47,10 @@ export class RunWriter {
   }
 
   /**
-   * The fast path for a run whose records fit into one chunk, as nearly all do in a slot with many streams. It writes
-   * the run without creating a promise. For any other run, or if the segment's writer cannot take the bytes without
-   * waiting, it does nothing and returns `undefined`.
+   * The fast path for a run whose records fit into one chunk, and which has no truncation and needs no tracking delta.
+   * Nearly all runs of a slot with many streams are like that. It writes the run without creating a promise. For any
+   * other run, or if the segment's writer cannot take the bytes without waiting, it does nothing and returns
+   * `undefined`.
    */
   writeNow(streamId: number, settled: SettledFrames, compression: ChunkForm): SegmentRun | undefined {
     const { frames, tracking, nextOffset, epoch } = settled;

@@ -6,16 +6,17 @@
  *
  * A flush takes these steps:
  *
- * 1. `FlushScheduler.add` waits until the blocks are durable, and takes an object key that the coordinator has
- *    reserved.
+ * 1. `FlushScheduler.add` waits until the WAL, if there is one, has made the blocks durable. It takes an object key
+ *    that the coordinator has reserved.
  * 2. A *job* (`flush-job.ts`), usually on a worker thread, groups the frames by stream (`slot-frames.ts`), applies
  *    truncations (`stream-frames.ts`), and writes the runs (`run-writer.ts`).
  * 3. The scheduler commits the segment to the coordinator.
  * 4. It calls `committed`, and the lane frees the slot.
  *
- * Jobs run concurrently, but commits happen in the order in which slots were added. A slot is freed only after its
+ * Jobs may run concurrently, but commits happen in the order in which slots were added. A slot is freed only after its
  * commit, so with a WAL a crash at any step leaves the records in the WAL or in a committed segment. During an
- * *outage*, in which the coordinator or the object store is unavailable, each step is retried. Any other failure stops
+ * *outage*, in which the coordinator or the object store is unavailable, each step is retried, unless `hurry` was
+ * called. A segment is also written again if its worker dies or its key's reservation expires. Any other failure stops
  * all further commits.
  *
  * A run stores tracking either as a *delta*, which has only changes, or as a *snapshot* of the whole state. A feed's
@@ -107,14 +108,16 @@ export interface FlushOptions {
   readonly lanes?: LaneCoordinator | undefined;
   /**
    * Whether the lane needs its flush at full speed, because appends are waiting for the slot or soon would be.
-   * Otherwise the job writes gently, in small pieces that leave the disk to the WAL. The default is full speed.
+   * Otherwise, until `hurry` is called, the job writes gently, in small pieces that leave the disk to the WAL. The
+   * default is full speed.
    */
   readonly isPressed?: (lane: number) => boolean;
   /** Returns what a diskless store still has to commit of the slot generation. It is absent with a WAL. */
   readonly local?: (slot: SealedSlot) => LocalSlotGeneration;
   /**
-   * Called when a slot generation is committed, so that its slot can be reused. `answer` is `undefined` if the segment
-   * had no runs. The next commit waits for the promise that this returns, if any.
+   * Called when a slot generation is committed, so that its slot can be reused. For a segment of several slot
+   * generations, it is called only with the last. `answer` is `undefined` if the segment had no runs. The next commit
+   * waits for the promise that this returns, if any.
    */
   readonly committed: (
     slot: SealedSlot,
@@ -124,11 +127,12 @@ export interface FlushOptions {
   ) => unknown;
   /**
    * May return a promise that the commit of these runs waits for. That slows flushes down while merges are far behind.
+   * After `hurry`, it is no longer called.
    */
   readonly admit?: ((runs: readonly SegmentRun[]) => Promise<void> | undefined) | undefined;
   /** Stores small segments in PostgreSQL. Without it, every segment goes to the object store. */
   readonly inline?: InlineFlushes | undefined;
-  /** Called once, when a flush has failed for good. No later flush is committed. */
+  /** Called once, when a flush has failed for good, unless `abandon` came first. No later flush is committed. */
   readonly failed: (error: MillraceError) => void;
   readonly sleep: (milliseconds: number) => Promise<void>;
   /** Emits the `flush` and `error` events, if it is given. */
@@ -151,7 +155,8 @@ export interface FlushCounters {
   waiting: number;
   retries: number;
   /**
-   * Runs of a diskless store that the coordinator refused, because another process had used one of their publishers.
+   * Runs of a diskless store that the coordinator refused, because another process had used a publisher of that run or
+   * of one that it must not overtake.
    */
   refusedRuns: number;
 }
@@ -171,7 +176,10 @@ export class FlushScheduler {
     retries: 0,
     refusedRuns: 0,
   };
-  /** The ids of deleted streams. Jobs that start from now on leave out their records. */
+  /**
+   * The ids of deleted streams whose unflushed records must not reach a segment, because the streams had a deadline for
+   * erasing removed records. Each job leaves out the streams that are in the set when it starts.
+   */
   readonly omitted: Set<number> = new Set();
   readonly #options: FlushOptions;
   readonly #keys: ReservedKeys;
@@ -202,7 +210,7 @@ export class FlushScheduler {
 
   /**
    * Flushes consecutive slot generations, given oldest first, into one segment. The job starts when `ready` resolves,
-   * which says that their blocks are durable.
+   * which in a store with a WAL says that their blocks are durable.
    */
   add(
     lane: FlushLane,
@@ -228,9 +236,9 @@ export class FlushScheduler {
   }
 
   /**
-   * Flushes the slot generations that recovery found in the WAL, each with its tracking snapshots. Records that have
-   * since been deleted or trimmed are left out, because the user may have removed them to make the flush fit on a full
-   * disk.
+   * Flushes the slot generations that recovery found in the WAL, each with its tracking snapshots. A stream's records
+   * are left out if the stream was deleted, or if all of them in that slot generation are trimmed. The user may have
+   * removed them to make the flush fit on a full disk.
    */
   addRecovered(
     lane: FlushLane,
@@ -257,7 +265,8 @@ export class FlushScheduler {
 
   /**
    * Stops waiting out outages. A pause between retries ends at once, and the next attempt is the last. Only a failure
-   * to get file descriptors or to load a module is still retried, for a limited time.
+   * to get file descriptors or to load a module is still retried, for a limited time. Flushes also run at full speed
+   * from now on, and do not wait for `admit`.
    */
   hurry(): void {
     this.#hurried = true;
@@ -271,7 +280,7 @@ export class FlushScheduler {
     this.hurry();
   }
 
-  /** From now on, a lasting shortage of file descriptors fails the flush. */
+  /** From now on, a lasting failure to get file descriptors or to load a module fails the flush. */
   limitShortage(): void {
     this.#shortagePatience = SHORTAGE_PATIENCE;
   }
@@ -296,7 +305,7 @@ export class FlushScheduler {
     slots: readonly SealedSlot[],
     snapshots: FlushJob['snapshots'],
   ): Promise<WrittenSegment> {
-    // An outage is retried, each time under a new object key. Any other error, such as a failed disk, stops the store.
+    // An outage is retried, each time under a new object key. Any other error, such as a failed disk, is thrown.
     return this.#persist(async () => {
       const inline = this.#options.inline?.takes(lane, slots) === true ? this.#options.inline : undefined;
       const objectKey = await (inline?.keys ?? this.#keys).take();
@@ -349,7 +358,8 @@ export class FlushScheduler {
 
   /**
    * Commits a segment. If the reservation of its key has expired, as after the machine has slept, the slot generation
-   * is still in the ring and is written again under a new key. Runs that the coordinator refuses are written again too.
+   * is still in the ring and is written again under a new key. So are the records of refused runs that
+   * `LocalSlotGeneration.settle` keeps.
    */
   async #settle(
     lane: FlushLane,
@@ -451,8 +461,9 @@ export class FlushScheduler {
   }
 
   /**
-   * Repeats `action` while the coordinator or the object store is unavailable. Repeating a commit is safe: if it
-   * succeeded and only its answer was lost, the coordinator gives the same answer again.
+   * Repeats `action` during an outage or a shortage of file descriptors, as far as `hurry` and `limitShortage` allow.
+   * Repeating a commit is safe: if it succeeded and only its answer was lost, the coordinator gives the same answer
+   * again.
    */
   async #persist<T>(action: () => Promise<T>): Promise<T> {
     let shortSince: number | undefined;

@@ -25,7 +25,7 @@ export function serializeSegment(segment: FlushedSegment): SerializedSegment {
 /**
  * Turns the numbers back into run objects. The scheduler calls this only just before the commit, because the run
  * objects of all waiting segments might not fit on the heap. The result uses the array `runs`, and overwrites the
- * objects in it.
+ * objects in it. A segment that was never serialized keeps its own runs.
  */
 export function* deserializeSegment(
   segment: FlushedSegment | SerializedSegment,

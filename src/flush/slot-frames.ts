@@ -14,7 +14,7 @@ export interface StreamFrames {
   readonly positions: readonly number[];
 }
 
-/** The stream id of a filler frame, which only pads a block and belongs to no stream. */
+/** The stream id of a filler frame, which pads a block that was salvaged from a corrupt WAL, and has no stream. */
 const NO_STREAM = 0;
 /** Ends a stream's chain in `links`. The entry at index 0 is left unused, so that 0 can have this meaning. */
 const NO_LINK = 0;

@@ -34,7 +34,7 @@ export interface SettledFrames {
   readonly nextOffset: number;
   /** The stream's epoch after these frames. */
   readonly epoch: number;
-  /** The latest tracking entry of each consumer and publisher. */
+  /** The latest tracking entry of each consumer and publisher, after an entry for the lowest truncation, if any. */
   readonly tracking: readonly TrackingEntry[];
   /**
    * Of the truncations that may reach into older segments, the lowest offset and the latest epoch, if there are any.
