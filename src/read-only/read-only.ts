@@ -1,7 +1,7 @@
 /**
- * A read-only store, the *reader*, shows what another process, the *writer*, has made durable. It takes no lock and
- * needs only the files, so the append path does nothing for it. The files change while they are read, so the reader
- * must tell a race from corruption.
+ * A read-only store, the *reader*, shows what another process, the *writer*, has made durable. The reader of a shared
+ * store just queries PostgreSQL. Any other reader takes no lock and needs only the store's files, so the append path
+ * does nothing for it. The files change while they are read, so it must tell a race from corruption.
  *
  * The manifest is a snapshot and a *log* of later events, which together give the coordinator's *state*. The writer
  * sometimes starts a new snapshot and log under a higher number, and the file `CURRENT` has the number in use. Both the
@@ -11,8 +11,8 @@
  * acknowledged. An *atomic batch* is a group of appends that must become durable together or not at all.
  *
  * `Refresher`, below, *polls* the coordinator. If that is a manifest, the *ledger* (`FollowingLedger`), which holds the
- * state, then makes a *pass* of these steps. It makes up to two more passes if one finds a flush, or finds a fault in
- * the WAL that may be only a race:
+ * state, then makes a *pass* of these steps. If the store has a WAL, up to two more passes may follow, after a flush or
+ * a new snapshot, or to confirm a fault in the WAL that may be only a race:
  *
  * 1. It checks that the directory was not replaced (`manifest/continuity.ts`), and notes the size of the manifest's
  *    log. That comes before the WAL is read, so that the pass sees no trim without the appends that preceded it.
@@ -24,15 +24,17 @@
  * 5. `FollowedLane` indexes the new frames in a *memtable*, the same index of unflushed frames that the writer uses. It
  *    *shows* each complete block: reads can then see its records.
  *
- * Without a WAL, a pass only syncs and applies the manifest's log. Long work runs in *slices*, between which the event
+ * If `CURRENT` has a new number, the pass loads that snapshot and log, and then the WAL. Without a WAL, a pass only
+ * checks the directory, and syncs and applies the manifest's log. Long work runs in *slices*, between which the event
  * loop turns.
  *
  * The invariants are:
  *
- * - The reader shows only what no crash can take back, and all of an atomic batch or none of it.
+ * - The reader shows all of an atomic batch or none of it. It shows only what no crash can take back, unless it is not
+ *   allowed to sync the files.
  * - A slot's copy is kept until the manifest has its flush, even if the writer has reused the file.
- * - While a lane cannot be followed to its end, reads fail rather than return a part of a stream.
- * - A reader whose directory was replaced never reads it again.
+ * - Once three passes in a row could not follow a lane to its end, reads fail rather than return a part of a stream.
+ * - A reader whose directory was replaced never follows it again.
  *
  * Backups and `verify`, which checks a store for corruption, read a running writer's WAL with the same code, `LiveLane`
  * and `LiveSlot`.
@@ -65,9 +67,11 @@ export interface RefresherParts {
 }
 
 /**
- * Polls for what other processes have committed. A single failed poll is tolerated, because its cause may pass. Once
- * polls have failed for `STALE_AFTER`, or the directory was replaced, the store is *stale*: reads throw the error,
- * instead of waiting for records that they would never see.
+ * Polls for what other processes have committed, in a read-only store and in each writer of a shared store. A single
+ * failed poll is tolerated, because its cause may pass. Once polls have failed for `STALE_AFTER`, or the directory was
+ * replaced, the store is *stale*: reads throw the error, instead of waiting for records that they would never see. A
+ * shared store never becomes stale, because it keeps no state to refresh, and `watcher` handles the failures of its own
+ * queries.
  */
 export class Refresher {
   readonly #parts: RefresherParts;

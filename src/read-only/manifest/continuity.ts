@@ -3,13 +3,13 @@
  *
  * A replaced directory is easy to miss: open files stay readable after their deletion, and a restored backup can have
  * the same store id, while its manifest's number starts again at 1. So each poll makes these checks, whose cost does
- * not grow with the store. A reader that fails one never reads the files again.
+ * not grow with the store. A reader that finds a replacement fails all later polls.
  *
  * - The file `STORE`, which holds the store's id, has the same inode, birth time and id as when the reader opened the
  *   store. `holdDirectory` checks this before and after other files are opened by name. This finds a restore, a copy or
  *   another store at the path.
- * - The number in `CURRENT` has not fallen, and the log's name leads to a file of the same size as the open log. This
- *   finds a manifest whose files were replaced.
+ * - The number in `CURRENT` has not fallen, and if the log's name still leads to a file, that has the size of the open
+ *   log. This finds a manifest whose files were replaced.
  * - If the number in `CURRENT` has risen, then either `CURRENT` is a new file (by inode or birth time) or the old log
  *   is gone. This finds a later snapshot that was copied over the files. It is skipped where files have no birth time.
  * - The log still has the checksum of the last block that was applied. This finds a manifest that was overwritten.
@@ -51,8 +51,9 @@ export function isReplacement(error: unknown): error is MillraceError {
 }
 
 /**
- * Throws if the manifest's files do not continue `loaded`. `fileNumber` is the number that `CURRENT` has now. A writer
- * only ever appends to a log, or begins a new log with a higher number.
+ * Throws if the manifest's files do not continue `loaded`. `fileNumber` is the number that `CURRENT` has now, or
+ * `Infinity` if that file is missing. A writer never changes the valid blocks of a log: it appends to them, or begins a
+ * new log with a higher number.
  */
 export function checkContinuity(place: ManifestPlace, loaded: FollowedManifest, fileNumber: number): void {
   const isNext = Number.isFinite(fileNumber) && fileNumber > loaded.fileNumber;

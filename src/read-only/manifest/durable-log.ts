@@ -1,7 +1,8 @@
 /**
  * Tells the reader of a store without a WAL how much of the manifest's log is on disk. Only the last block can be in
- * doubt, because the writer syncs each block before it writes the next. To leave out exactly that block, this file
- * limits reading to one byte less than the log's size, which makes the block look torn.
+ * doubt, because the writer syncs each block before it writes the next. The reader syncs the log itself. If that fails,
+ * it leaves out exactly that block: it limits reading to one byte less than the log's size, which makes the block look
+ * torn.
  */
 import { messageOf } from '../../base/any-error.ts';
 import type { FileHandle } from '../../base/file-system.ts';
@@ -62,8 +63,8 @@ export class DurableLog {
   }
 
   /**
-   * Syncs the log, and returns false if the disk has failed. If this process is merely not allowed to sync, it warns
-   * and returns true, so that the store stays readable.
+   * Syncs the log, and returns false if the disk has failed. After any other error, as when this process is not allowed
+   * to sync, it warns once and returns true, so that the store stays readable.
    */
   async #sync(file: FileHandle, size: number): Promise<boolean> {
     if (this.#failed?.path === file.path && this.#failed.size === size) return false;

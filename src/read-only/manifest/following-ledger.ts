@@ -26,7 +26,10 @@ import type { StateEvent } from '../../coordinator/state/event.ts';
 import type { State } from '../../coordinator/state/state.ts';
 import { checkSpareHeap, fitsTwice } from '../../coordinator/state/stream-limit.ts';
 
-/** The most passes of one poll. A pass is repeated after it has found a flush, or to confirm a fault in the WAL. */
+/**
+ * The most passes of one poll. Only with a WAL is a pass repeated: after it has found a flush or loaded a new snapshot,
+ * or to confirm a fault in the WAL.
+ */
 const PASSES_MAX = 3;
 
 /**
@@ -70,7 +73,7 @@ export class FollowingLedger implements Ledger {
    * Syncs the manifest's log. Only a store without a WAL has this, because its records are durable only once committed.
    */
   readonly #durable: DurableLog | undefined;
-  /** The loaded manifest. It is absent while a newer one is loaded in its place, and after that load has failed. */
+  /** The loaded manifest. It is absent while `#loadInstead` loads a newer one, and after that load has failed. */
   #loaded: FollowedManifest | undefined;
   #loadFailure: unknown;
   /**
@@ -253,7 +256,10 @@ export class FollowingLedger implements Ledger {
     }
   }
 
-  /** Loads the new manifest while reads go on with the old state. Returns false if the heap cannot hold both states. */
+  /**
+   * Loads the new manifest while reads go on with the old state. Returns false if there is no old state, or the heap
+   * cannot hold both.
+   */
   async #loadBeside(): Promise<boolean> {
     if (this.#loaded === undefined) return false;
     const { heapBytes } = this.#loaded.state;

@@ -1,6 +1,7 @@
 /**
- * Indexes the frames of a lane that another process writes: its records in a memtable, and its tracking by stream. A
- * *log position* is a number that locates a frame within all of the lane's slot generations, and rises with each frame.
+ * Indexes the frames of a lane that another process writes: its records in a memtable, and its consumers' offsets by
+ * stream. A *log position* is a number that locates a frame within all of the lane's slot generations, and rises with
+ * each frame.
  */
 import type { Sliced } from '../../base/slices.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';

@@ -48,8 +48,9 @@ export class FollowedLog implements LogFollower {
   /** By lane, what the folder looked like when the lane's files were opened. */
   readonly #stamps = new Map<number, string>();
   /**
-   * For each lane, `holds` checks that its shutdown marker is still in place. The marker is a file that says that the
-   * lane is fully flushed. `key` names the state of the folder and the last flush for which the check was made.
+   * For each lane, `holds` checks that its shutdown marker is still valid, and is absent if it had no valid one. The
+   * marker is a file that says that the lane is fully flushed. `key` names the state of the folder and the last flush
+   * for which the check was made.
    */
   readonly #markers = new Map<number, { readonly key: string; readonly holds: (() => boolean) | undefined }>();
   /** What stopped each lane in this pass, and in the one before. */
@@ -66,8 +67,8 @@ export class FollowedLog implements LogFollower {
   }
 
   /**
-   * Set while a lane cannot be followed to its end. It fails reads of all streams, because the unread blocks may append
-   * to any stream or truncate it.
+   * Set once the same stop has repeated for `PASSES_TO_FAIL` passes, and until a pass has no stop. It fails reads of
+   * all streams, because the unread blocks may append to any stream or truncate it.
    */
   get failure(): MillraceError | undefined {
     return this.#failure;

@@ -4,11 +4,13 @@
  * A later write proves that a block is durable, but nothing on disk proves it of the last write. The writer could
  * publish its durable position, but that would cost a second write for each commit. So the reader syncs the files
  * itself. Recovery accepts every valid block that continues the log, so a block that was read and then synced stays.
- * After a failed sync, the reader leaves the lane alone, and reads fail, until that slot generation is flushed.
+ * After a failed sync, the reader leaves the lane alone, and reads fail, until that slot generation is flushed. A
+ * reader that is merely not allowed to sync hands out the blocks unsynced.
  *
  * On Linux, a reader that has the file open also gets the error of the writer's failed sync, and so leaves that write
  * out. A reader that opens the file after the failure gets no error. It relies on the WAL being written with direct
- * I/O, which leaves nothing in the page cache that is not on disk.
+ * I/O, which leaves nothing in the page cache that is not on disk. If the file system refuses direct I/O, that reader
+ * may show the failed write.
  */
 import { join } from 'node:path';
 import { bytesEqual, PAGE_BYTES, viewOf } from '../../base/bytes.ts';
@@ -35,7 +37,7 @@ export class LaneFollower {
   #due: number;
   /** The slot generation of the last block that was handed out. */
   #entered = -1;
-  /** For each file, the last block that was read before a successful sync. */
+  /** For each file, the last block that was read before a sync that succeeded or was not allowed. */
   readonly #synced = new Map<LiveSlot, FoundBlock>();
   /**
    * The slot generation whose sync has failed. The lane is not read until that is flushed, because a second sync could
@@ -50,7 +52,7 @@ export class LaneFollower {
    */
   #overwritten: [number, number] = [-1, -1];
 
-  /** Throws when no file of the lane can be read. */
+  /** Throws if no file of the lane has a valid header. */
   constructor(place: LanePlace, flushed: LaneStart) {
     this.live = new LiveLane(place, 'slots');
     this.#place = place;

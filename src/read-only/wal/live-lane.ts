@@ -50,8 +50,8 @@ export class LiveLane {
   #ring: SharedArrayBuffer | undefined;
 
   /**
-   * Throws when no file of the lane can be read. With `memory` set to `'ring'`, the slots are copied into one ring,
-   * which a backup can recover and flush. With `'slots'`, each slot has a buffer of its own, which can be freed.
+   * Throws if no file of the lane has a valid header. With `memory` set to `'ring'`, the slots are copied into one
+   * ring, which a backup can recover and flush. With `'slots'`, each slot has a buffer of its own, which can be freed.
    */
   constructor(place: LanePlace, memory: 'ring' | 'slots' = 'ring') {
     const { fileSystem, directory, lane } = place;
@@ -109,8 +109,8 @@ export class LiveLane {
   }
 
   /**
-   * Runs the WAL's recovery on the copied blocks before `nextBlock`. It may be called only once, and throws the errors
-   * that opening the store would throw.
+   * Runs the WAL's recovery on the copied blocks before `nextBlock`. It may be called only once. It throws for the
+   * blocks as opening the store would, but does not check the files' headers.
    */
   async recover(
     flushed: LaneStart,
@@ -126,9 +126,9 @@ export class LiveLane {
   }
 
   /**
-   * An alternative to `load` and `recover`, for inspection. It lists all files and blocks that recovery would refuse,
-   * and visits the frames of the intact blocks in log order. It frees the copy, so the lane must have been created with
-   * `'slots'`.
+   * An alternative to `load` and `recover`, for inspection. It lists the files that recovery would refuse and the
+   * blocks that it would report as corrupt, and visits the frames of the intact blocks in log order. It frees the copy,
+   * so the lane must have been created with `'slots'`.
    */
   async examine(
     flushed: LaneStart,

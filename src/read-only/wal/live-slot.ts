@@ -2,15 +2,16 @@
  * Copies a slot's file into memory while the writer may still write it. It needs only read access, and takes no lock.
  *
  * The copy is the *image*. The *chain* is the series of valid blocks from the start of the file, and *strays* are valid
- * blocks after a gap in it. The image has every block uncompressed, at the position that it had in the writer's ring.
- * One *write* of the writer may store several blocks. In the file, each follows directly on the one before, so the
- * blocks after a compressed one may lie earlier than in the image. The next write begins at its position in the ring
- * again.
+ * blocks after a gap in it. The image has the chain's blocks uncompressed, each at the position that it had in the
+ * writer's ring. One *write* of the writer may store several blocks. In the file, each follows directly on the one
+ * before, so the blocks after a compressed one may lie earlier than in the image. The next write begins at its position
+ * in the ring again.
  *
- * A poll reads only as far as the first invalid block. If the chain stays stuck there, the reader searches the rest of
- * the file for a later write. The writer begins a write only after the one before is durable, so a later write proves
- * that the invalid block is corrupt and not torn. A block without a readable header does not start this search. To a
- * reader that is already polling, it looks like the end of the log until the writer begins the next file or flushes.
+ * After the first read of a file, a poll reads only as far as the first invalid block. If the chain stays stuck there,
+ * the reader searches the rest of the file for a later write. The writer begins a write only after the one before is
+ * durable, so a later write proves that the invalid block is corrupt and not torn. A block without a readable header
+ * does not start this search. To a reader that is already polling, it looks like the end of the log until the writer
+ * begins the next file or flushes.
  */
 import { viewOf } from '../../base/bytes.ts';
 import type { FileHandle } from '../../base/file-system.ts';

@@ -6,7 +6,9 @@
 import { releaseMemory } from '../../base/release-memory.ts';
 import { MIB } from '../../limits/limits.ts';
 
-/** A spare buffer is freed after this many polls without use, which is about a second. */
+/**
+ * A spare buffer is freed after this many passes without use. That takes about a second while each poll makes one pass.
+ */
 export const IDLE_POLLS_MAX = 10;
 /**
  * A buffer is freed instead of kept if its last slot generation used fewer bytes than this. Otherwise a light load
