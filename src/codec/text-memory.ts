@@ -13,6 +13,7 @@ export class TextMemory {
   readonly times: Float64Array = this.#view(Float64Array, 'times');
   readonly ids: Float64Array = this.#view(Float64Array, 'ids');
   readonly firstLines: Uint32Array = this.#view(Uint32Array, 'first_lines');
+  readonly streamRanges: Uint32Array = this.#view(Uint32Array, 'stream_ranges');
   readonly offsets: Float64Array = this.#view(Float64Array, 'offsets');
   readonly keyStarts: Int32Array = this.#view(Int32Array, 'key_starts');
   readonly keyLengths: Int32Array = this.#view(Int32Array, 'key_lengths');
@@ -22,6 +23,7 @@ export class TextMemory {
   readonly valueKinds: Buffer = this.#bytes('value_kinds');
   readonly keyPath: Buffer = this.#bytes('key_path');
   readonly timePath: Buffer = this.#bytes('time_path');
+  readonly streamPath: Buffer = this.#bytes('stream_path');
   readonly commonHeaders: Buffer = this.#bytes('common_headers');
   readonly names: Buffer = this.#bytes('names');
   readonly nameEnds: Uint32Array = this.#view(Uint32Array, 'name_ends');

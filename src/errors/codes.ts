@@ -62,7 +62,8 @@ export const ERROR_CODES = {
   ERR_MILLRACE_TOO_MANY_REFERENCES: { kind: 'limit', retryable: false },
   /**
    * The heap has no room for more streams or open handles. Delete streams or drop handles, or raise Node's
-   * `--max-old-space-size`. The code also reports too many feeds, in a store or for one stream.
+   * `--max-old-space-size`. The code also reports too many feeds, in a store or for one stream, and lines that would
+   * create more streams than `maxNewStreams`.
    */
   ERR_MILLRACE_TOO_MANY_STREAMS: { kind: 'limit', retryable: false },
   /** The HTTP server already has `maxFollowers` open follow requests. */

@@ -13,6 +13,8 @@ export const GIB: number = 1024 * MIB;
 export const STREAM_NAME_BYTES_MAX = 255;
 /** Streams of a store with the embedded coordinator: a `Set` with deletions may fail to grow beyond 2^23 entries. */
 export const STREAMS_MAX = 8_000_000;
+/** Streams that one `store.appendLines` may create, unless its caller sets another limit. */
+export const NEW_STREAMS_DEFAULT = 1_000;
 /** Feeds of a store, and those that one stream is in: a slot has room for so many entries beside its largest record. */
 export const FEEDS_MAX = 1_024;
 export const FEEDS_PER_STREAM_MAX = 7;

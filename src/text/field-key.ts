@@ -7,16 +7,17 @@ import { isExactNumber } from './exact-number.ts';
 import { OPEN_BRACE, OPEN_BRACKET, QUOTE } from './json-scanner.ts';
 import { scalarText, stringBytes } from './json-values.ts';
 
-const KINDS = 'the key must be a string, a number or a boolean';
+const KINDS = 'must be a string, a number or a boolean';
 const INTEGER = /^-?[1-9]\d*$/;
 
-export function keyOrProblem(json: Buffer, start: number, end: number): Buffer | string {
+/** `subject` is what a problem calls the value. */
+export function keyOrProblem(json: Buffer, start: number, end: number, subject: string = 'the key'): Buffer | string {
   const first = json[start];
   if (first === QUOTE)
     return stringBytes(json, start, end) ?? 'contains an unpaired surrogate, which UTF-8 cannot encode';
-  if (first === OPEN_BRACE || first === OPEN_BRACKET) return `is an array or an object: ${KINDS}`;
+  if (first === OPEN_BRACE || first === OPEN_BRACKET) return `is an array or an object: ${subject} ${KINDS}`;
   const text = scalarText(json, start, end);
-  if (text === 'null') return `is null: ${KINDS}`;
+  if (text === 'null') return `is null: ${subject} ${KINDS}`;
   if (text === 'true' || text === 'false' || INTEGER.test(text)) return json.subarray(start, end);
   const number = Number(text);
   // Also those beyond 2^53 that happen to be exact: their neighbours are not.

@@ -1,13 +1,15 @@
-/** Stages the lines of an `appendLines` that has a publisher, or whose keys or timestamps are fields of the lines. */
+/** Stages the lines of an `appendLines` that has a publisher, or whose keys, timestamps or streams are fields. */
 import { piecesOf } from '../append/line-group.ts';
 import type { StagedRecords } from '../append/staged-records.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
+import { isMillraceError } from '../errors/millrace-error.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { TIMESTAMP_UNITS } from './event-time.ts';
 import { PARAMETER_NAMES } from './input-forms.ts';
 import { refuse } from './json-line.ts';
 import { KernelReader, unsure } from './kernel-reader.ts';
 import { type LineReader, lineReader, type ReaderOptions } from './line-reader.ts';
+import type { LineRecord } from './record-line.ts';
 
 /** Where `appendLines` finds a record's key and timestamp. With either field, each line must be a JSON object. */
 export interface LineFields {
@@ -23,7 +25,7 @@ export interface LineFields {
 
 export const LINE_FIELDS: readonly (keyof LineFields)[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 
-type Settings = LineFields & Pick<ReaderOptions, 'maxRecordBytes'>;
+export type LineSettings = LineFields & Pick<ReaderOptions, 'maxRecordBytes' | 'naming'>;
 
 interface Readers {
   readonly reader: LineReader;
@@ -65,28 +67,71 @@ function checkChoice(
   if (field === undefined) throw invalid(`${name} requires timestampField`);
 }
 
-/** Throws for the first line that is refused, with its number in the chunk. */
-export function stageFieldLines(chunk: Uint8Array | string, settings: Settings, records: StagedRecords): void {
+/**
+ * Throws for the first line that is refused, with its number in the chunk, unless `naming.takesOdd` makes it an *odd*
+ * line. `streams` gets the name of each record's stream, or `undefined` for an odd line.
+ */
+export function stageFieldLines(
+  chunk: Uint8Array | string,
+  settings: LineSettings,
+  records: StagedRecords,
+  streams?: (string | undefined)[],
+): void {
   // Encoding would replace it, and could make two keys equal.
   if (typeof chunk === 'string' && settings.keyField !== undefined && !chunk.isWellFormed()) {
     const index = chunk.split('\n').findIndex((line) => !line.isWellFormed());
     throw refuse(index + 1, 'the line contains an unpaired surrogate, which UTF-8 cannot encode');
   }
   const { reader, kernel } = readersOf(settings);
+  const { naming } = settings;
   let first = 1;
   for (const lines of piecesOf(chunk)) {
     for (let index = 0; index < lines.length;) {
-      const { sureEnd, unsureEnd } = kernel?.stage(lines, index, records) ?? unsure(index, lines.length);
+      const { sureEnd, unsureEnd, length } = kernel?.stage(lines, index, records) ?? unsure(index, lines.length);
+      if (streams !== undefined) kernel?.noteStreams(length, naming?.prefix ?? '', streams);
       for (index = sureEnd; index < unsureEnd; index += 1) {
-        const record = reader(lines.value(index), first + index);
-        if (record !== undefined) records.push(record);
+        const line = lines.value(index);
+        const record = naming?.takesOdd === true ? unlessRefused(reader, line) : reader(line, first + index);
+        if (record === null) stageOddLine(line, settings, records, streams);
+        else if (record !== undefined) {
+          records.push(record);
+          streams?.push(record.stream);
+        }
       }
     }
     first += lines.length;
   }
 }
 
-function readersOf(settings: Settings): Readers {
+/**
+ * Stages a line as it is, without a key, and with its timestamp if that can be read. A line that exceeds the largest
+ * record becomes several.
+ */
+export function stageOddLine(
+  line: Buffer,
+  { timestampField, timestampUnit, dateOrder, maxRecordBytes }: LineSettings,
+  records: StagedRecords,
+  streams?: (string | undefined)[],
+): void {
+  const { reader } = readersOf({ timestampField, timestampUnit, dateOrder, maxRecordBytes: Infinity });
+  const timestamp = unlessRefused(reader, line)?.timestamp;
+  for (let start = 0; start < line.length; start += maxRecordBytes) {
+    records.add(null, line.subarray(start, start + maxRecordBytes), timestamp);
+    streams?.push(undefined);
+  }
+}
+
+/** Returns `null` for a line that the reader refuses. */
+function unlessRefused(reader: LineReader, line: Buffer): LineRecord | undefined | null {
+  try {
+    return reader(line, 1);
+  } catch (error) {
+    if (isMillraceError(error)) return null;
+    throw error;
+  }
+}
+
+function readersOf(settings: LineSettings): Readers {
   const name = JSON.stringify(settings);
   let readers = recent.get(name);
   if (readers === undefined) {

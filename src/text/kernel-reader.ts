@@ -14,6 +14,7 @@ import type { ValueRanges } from '../record/value-ranges.ts';
 import { POWERS } from './event-time.ts';
 import type { LineHeaders } from './json-content.ts';
 import { type LastId, parsesLines, type ReaderOptions } from './line-reader.ts';
+import { plainValueBytesMax, streamNameAt } from './stream-field.ts';
 import type { TableShape } from './table-shape.ts';
 
 const FORM = { values: 0, fields: 1, records: 2, csv: 3 } as const;
@@ -62,7 +63,7 @@ export class KernelReader {
     const memory = textMemory();
     const headers = memory && encodedHeaders(options.headers ?? []);
     if (memory === undefined || headers === undefined || headers.length > memory.commonHeaders.length) return undefined;
-    const paths = [options.keyField ?? '', options.timestampField ?? ''];
+    const paths = [options.keyField ?? '', options.timestampField ?? '', options.naming?.streamField ?? ''];
     if (paths.some((path) => textBytes(path) > memory.keyPath.length)) return undefined;
     return new KernelReader(memory, options, lastId, headers);
   }
@@ -98,6 +99,16 @@ export class KernelReader {
     return { sureEnd: from + kernel.staged_sure_end(), unsureEnd: from + kernel.staged_unsure_end(), length, lineOf };
   }
 
+  /** Adds the streams of the `count` records that `stage` has just staged, with `undefined` for an odd line. */
+  noteStreams(count: number, prefix: string, streams: (string | undefined)[]): void {
+    const { input, streamRanges } = this.#memory;
+    for (let record = 0; record < count; record += 1) {
+      const start = streamRanges[2 * record] as number;
+      const end = streamRanges[2 * record + 1] as number;
+      streams.push(start === end ? undefined : streamNameAt(prefix, input, start, end));
+    }
+  }
+
   /** `undefined` if the line is longer than the input. */
   #load(lines: ValueRanges, from: number, table: TableShape | undefined): Loaded | undefined {
     const memory = this.#memory;
@@ -125,7 +136,7 @@ export class KernelReader {
   #configure(table: TableShape | undefined): void {
     const memory = this.#memory;
     const options = this.#options;
-    const { format, timestampUnit, headers = [] } = options;
+    const { format, timestampUnit, naming, headers = [] } = options;
     const place = (path: string | undefined, area: Buffer): number => {
       if (path === undefined) return -1;
       return table === undefined ? area.write(flat(path)) : table.columns.lastIndexOf(path);
@@ -142,8 +153,11 @@ export class KernelReader {
       this.#doubts,
       place(options.keyField, memory.keyPath),
       place(options.timestampField, memory.timePath),
+      place(naming?.streamField, memory.streamPath),
       timestampUnit === undefined ? NO_UNIT : POWERS[timestampUnit],
       DATE_ORDER[options.dateOrder ?? 'none'],
+      naming === undefined ? 0 : plainValueBytesMax(naming.prefix),
+      Number(naming?.takesOdd === true),
     );
   }
 }

@@ -45,8 +45,8 @@ export interface LastId {
 }
 
 /** Whether each line has to be a JSON object. */
-export function parsesLines({ format, keyField, timestampField }: ReaderOptions): boolean {
-  return format === 'records' || keyField !== undefined || timestampField !== undefined;
+export function parsesLines({ format, keyField, timestampField, naming }: ReaderOptions): boolean {
+  return format === 'records' || (keyField ?? timestampField ?? naming) !== undefined;
 }
 
 /** `undefined` when lines are values as they are, and need no reader. */

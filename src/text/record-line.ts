@@ -14,6 +14,8 @@ export interface LineRecord {
   readonly timestamp?: number;
   readonly headers?: LineHeaders;
   readonly publishingId?: number;
+  /** The name of its stream, if a field of the line chooses that. */
+  readonly stream?: string;
 }
 
 type FieldReader<T> = (json: Buffer, start: number, end: number) => T | string;

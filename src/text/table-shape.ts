@@ -33,7 +33,7 @@ export interface TableShape {
 
 /**
  * `later`: the names by which a later header is known, in any order and case; empty if there can be none. `fields`: the
- * columns of the key and the timestamp. `undefined` for a table that the kernel cannot read.
+ * columns of the key, the timestamp and the stream. `undefined` for a table that the kernel cannot read.
  */
 export function tableShape(
   { separator, quote }: Dialect,

@@ -24,7 +24,7 @@ static u32 after_row(u32 line, u32 is_open) { return settings.form == CSV ? afte
 /* Writes the record of the row at `*line` to `draft`, and moves `*line` behind the row. */
 static u32 read_row(u32 *line) {
   draft.time = draft.id = __builtin_nan("");
-  draft.doubts = 0;
+  draft.doubts = draft.stream_start = draft.stream_end = 0;
   if (settings.form == CSV) return read_csv(line);
   u8 *at = line_start(*line), *end = line_end(*line);
   *line += 1;
@@ -54,6 +54,7 @@ EXPORT("stage") void stage(u32 line, u32 is_open, double least_id, double expire
     if (!is_sure) break;
     if (verdict == RECORD) {
       times[totals.records] = draft.time, ids[totals.records] = draft.id, first_lines[totals.records] = line;
+      stream_ranges[2 * totals.records] = draft.stream_start, stream_ranges[2 * totals.records + 1] = draft.stream_end;
       least_id = (draft.id == draft.id ? draft.id : least_id) + 1;
       totals.records += 1, totals.headers += draft.headers;
       totals.user_bytes += draft.user_bytes, totals.value_bytes += draft.value_bytes;

@@ -1,5 +1,6 @@
 /** A store that the command opens itself. */
 import { withUnits } from '../../units/seconds.ts';
+import { encodeValues } from '../client/request-lines.ts';
 import { open } from '../command/engine.ts';
 import { openExisting, openOrMake } from '../command/open-existing.ts';
 import { objectsGiven, openShared } from '../command/open-place.ts';
@@ -75,6 +76,9 @@ export function storeAccessOf(store: Store): StoreAccess {
     deleteStream: (name) => store.deleteStream(name),
     deleteFeed: (name) => store.deleteFeed(name),
     commitBatch: (body) => commitBatchBody(store, body),
+    lineTarget: (options, onStored) => ({
+      appendOrThrow: (lines) => store.appendLines(encodeValues(lines).text, options).then(onStored),
+    }),
     // The store has warned of a WAL that cannot be read.
     unflushed: () => store.unflushedRecords().catch(() => new Map<string, number>()),
     diskUsage: () => store.diskUsage(),

@@ -12,6 +12,7 @@ import { RecordCollector } from '../lines/record-collector.ts';
 import { parsePath, parseStreamName } from './arguments.ts';
 import type { IngestAccount, Stored } from './ingest-account.ts';
 import { appendInput, type InputOptions, openAccount, withInputOptions } from './ingest-input.ts';
+import { LineRoute, withRoutingOptions } from './ingest-routing.ts';
 import { checkInput, LAST_LINES_SECONDS } from './input-source.ts';
 import { interruptible } from './interruption.ts';
 import { note, print, printJson, warn } from './output.ts';
@@ -34,6 +35,9 @@ import {
 } from './stream-settings.ts';
 
 type IngestOptions = StreamSettings & InputOptions & StoreOptions;
+
+/** The name of the stream, or the prefix that stands in its place, and the files. */
+type Operands = [string, readonly string[]];
 
 /** The stream of the command. */
 interface Destination {
@@ -70,9 +74,9 @@ export function ingestCommand(): Command {
         `${LAST_LINES_SECONDS} seconds to end, and all whole lines read by then are stored and counted. With a URL, ` +
         'the records of other writers may lie between them, and a lost connection ends the command.',
     )
-    .argument('<stream>', 'name of the stream', parseStreamName)
+    .argument('<stream>', 'name of the stream; omit it with --stream-field', parseStreamName)
     .argument('[files...]', 'files to read in this order; - or none is standard input', collectPath);
-  return withStreamSettings(withInputOptions(command))
+  return withStreamSettings(withRoutingOptions(withInputOptions(command)))
     .addOption(inlineOption())
     .option('--json', 'print the summary as a JSON object')
     .examples(
@@ -81,11 +85,14 @@ export function ingestCommand(): Command {
       'millrace ingest ./data readings --timestamp-field meta.time --timestamp-unit s < readings.ndjson',
       'millrace ingest ./data weather --csv --timestamp-field date --rejects bad.csv < weather.csv',
       'millrace ingest ./data trail --json-path Records --timestamp-field eventTime trail.json.gz',
+      'millrace ingest ./data --prefix logs. --stream-field tenant --odd-stream odd-logs --max-age 30d app.ndjson',
       'millrace ingest ./data archive old/*.gz --json',
       'millrace read ./data events --json | millrace ingest ./copy events --format records',
       'millrace ingest ./data order-17 --expected-offset 3 --header source=import < events.ndjson',
     )
-    .action((store: StoreLocation, stream: string, given: readonly string[], options: IngestOptions) => {
+    .action((store: StoreLocation, ...operands: unknown[]) => {
+      const options = command.opts<IngestOptions>();
+      const [stream, given] = (options.prefix === undefined ? operands : [options.prefix, ...operands]) as Operands;
       if (given.indexOf('-') < given.lastIndexOf('-')) throw usageError('standard input must be named only once');
       const files = (given.length === 0 ? ['-'] : given).map((file) => (file === '-' ? undefined : file));
       return interruptible((signal) => ingest(store, stream, files, options, signal));
@@ -109,11 +116,12 @@ async function ingest(
   if (expectedOffset !== undefined && files.length > 1) throw usageError('--expected-offset takes only one input');
   await checkSettings(options);
   const inputs = files.map(checkInput);
-  if (files[0] !== undefined && name.includes('.') && !files.includes(name) && existsSync(name))
+  const route = options.streamField === undefined ? undefined : new LineRoute(options);
+  if (route === undefined && files[0] !== undefined && name.includes('.') && !files.includes(name) && existsSync(name))
     warn(`${name} is taken as the name of the stream, and is not read`, options.json === true);
   let store: StoreAccess | undefined;
-  const open = async (settings: StreamOptions): Promise<StreamAccess> =>
-    (store ??= await accessStore(location, 'create', options)).stream(name, settings);
+  const create = async (): Promise<StoreAccess> => (store ??= await accessStore(location, 'create', options));
+  const open = async (settings: StreamOptions): Promise<StreamAccess> => (await create()).stream(name, settings);
   const find = async (): Promise<StreamAccess | undefined> => {
     // An offset above 0 cannot be that of a new stream, so a mistyped name creates nothing.
     if (expectedOffset) return existingStream((store = await accessStore(location, 'write', options)), name, signal);
@@ -125,6 +133,10 @@ async function ingest(
       const given = { ...options, file, fromLine: results.length === 0 ? fromLine : 1 };
       const account = openAccount(given, inputs, directoryOf(location));
       const result = await accounted(account, given, async () => {
+        if (route !== undefined) {
+          store ??= await accessIfExists(location, options);
+          return appendRouted(route, create, account, given, signal);
+        }
         const destination = { name, known: await find(), open };
         if (expectedOffset === undefined) return appendTo(destination, account, given, signal);
         return appendAt(destination, account, { ...given, expectedOffset }, signal);
@@ -139,7 +151,7 @@ async function ingest(
   if (last === undefined) throw required(closeFailure ?? thrown, 'an input has a result or an error');
   const stopped = expectedOffset === undefined ? interruption(signal, last.account.hasPipeEnded) : undefined;
   const failure = last.failure ?? thrown ?? closeFailure ?? stopped;
-  await printSummary(name, { ...results.reduce(sumOf), failure }, options);
+  await printSummary(name, { ...results.reduce(sumOf), failure }, options, route);
   if (failure === undefined) return;
   const explained = last.account.explained(failure, { records: last.kept.records, rest: last.rest });
   throw namingFile(explained, files[results.length - 1], results.length - 1);
@@ -224,6 +236,29 @@ async function appendTo(
   return { config, kept, next: info?.durableOffset ?? (stream && 0), failure: appendFailure ?? failure, rest };
 }
 
+/** `kept` counts the lines that were handed to the store, and `route` the records that they became. */
+async function appendRouted(
+  route: LineRoute,
+  create: () => Promise<StoreAccess>,
+  account: IngestAccount,
+  options: IngestOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const failed = new AbortController();
+  let target: ReturnType<LineRoute['targetIn']> | undefined;
+  const open = async (): Promise<AppendTarget> => watched((target = route.targetIn(await create())), failed);
+  const appender = new BoundedAppender(() => abortingOnFailure(failed, open));
+  const failure = await attempt(async () => {
+    await appendInput(appender, options, AbortSignal.any([signal, failed.signal]), maxAgeOf(options), account);
+    if (!signal.aborted) await create();
+  });
+  await appender.settled();
+  const appendFailure = await attempt(() => appender.finish());
+  const kept = target?.kept ?? appender.kept;
+  const rest = appendFailure === undefined || isRefusal(appendFailure) ? 'absent' : 'unknown';
+  return { config: undefined, kept, next: undefined, failure: appendFailure ?? failure, rest };
+}
+
 async function configured(destination: Destination, settings: StreamSettings): Promise<StreamAccess> {
   return (hasSettings(settings) ? undefined : destination.known) ?? destination.open(streamOptionsOf(settings));
 }
@@ -282,7 +317,7 @@ function isRefusal(failure: Error | undefined): boolean {
 }
 
 /** The one that the records will be under. */
-function maxAgeOf(settings: StreamSettings, known: StreamAccess | undefined): number {
+function maxAgeOf(settings: StreamSettings, known?: StreamAccess): number {
   const maxAge = known === undefined ? settings.maxAge : known.config.retention.maxAge;
   return typeof maxAge === 'number' ? maxAge : Infinity;
 }
@@ -320,17 +355,20 @@ async function printSummary(
   name: string,
   { kept, next, failure, rejected, columns, account, ...result }: Result,
   { json, csv, rejects, ...settings }: IngestOptions,
+  route: LineRoute | undefined,
 ): Promise<void> {
   // They may differ from those that were given.
   const config = hasSettings(limitsOf(settings)) ? result.config : undefined;
-  const { firstOffset = next ?? 0, nextOffset = next ?? 0, records } = kept;
+  const { firstOffset = next ?? 0, nextOffset = next ?? 0 } = kept;
+  const { records } = route ?? kept;
   if (json) {
     const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
     const complete = failure === undefined;
+    if (route) return printJson({ prefix: name, ...(csv && { columns }), ...counts, oddRecords: route.oddRecords, complete });
     return printJson({ stream: name, ...(csv && { columns }), ...counts, firstOffset, nextOffset, complete, config });
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;
-  const place = records === 0 && next === undefined ? '' : ` in ${name}: ${offsets}`;
+  const place = route?.place ?? (records === 0 && next === undefined ? '' : ` in ${name}: ${offsets}`);
   const aside =
     rejects === undefined ? '' : `; ${counted(rejected, `rejected ${account.noun}`)} set aside in ${rejects}`;
   await print(`${counted(records, 'record')} (${bytes(kept.bytes)}) kept${place}${aside}\n`);

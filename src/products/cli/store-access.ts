@@ -1,6 +1,8 @@
 /** What the everyday commands need of a store, whether they reach it through its directory or its HTTP server. */
 import { MillraceError } from '../../errors/millrace-error.ts';
 import type {
+  AppendedLines,
+  AppendLinesOptions,
   CompactionOptions,
   DiskUsage,
   Feed,
@@ -14,7 +16,7 @@ import type {
   StreamOptions,
   StreamRecord,
 } from '../../index.ts';
-import { type FilterOptions, isInFeed, type OffsetChanges, type StagedRecords, unlessGone } from '../../internal.ts';
+import { type FilterOptions, isInFeed, type OffsetChanges, type StagedRecords, unlessGone, type ValueRanges } from '../../internal.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import type { PlaceOptions } from '../command/open-place.ts';
@@ -42,6 +44,8 @@ export interface StoreAccess extends AsyncDisposable {
   deleteFeed(name: string): Promise<boolean>;
   /** `body` is that of `POST /v1/batch`. */
   commitBatch(body: Buffer): Promise<Committed>;
+  /** Takes lines as for `store.appendLines`, and keeps their order. */
+  lineTarget(options: AppendLinesOptions, onStored: (appended: AppendedLines) => void): LineTarget;
   /** Durable records that are only in the WAL, by stream. */
   unflushed(): Promise<ReadonlyMap<string, number>>;
   diskUsage(): Promise<DiskUsage>;
@@ -49,6 +53,12 @@ export interface StoreAccess extends AsyncDisposable {
   largestStreams(): Promise<readonly { readonly name: string; readonly bytes: number }[]>;
   /** Those of all streams and feeds, by name. */
   consumers(): Promise<ListedConsumer[]>;
+}
+
+export interface LineTarget {
+  /** The lines that are stored, where a batch can be stored in part. */
+  readonly kept?: Kept;
+  appendOrThrow(lines: ValueRanges): Promise<unknown>;
 }
 
 export type ListedConsumer = ReturnType<Store['lagGauge']['largest']>[number];

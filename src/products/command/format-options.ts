@@ -1,6 +1,7 @@
 /** How an input becomes records, for `ingest` and for the payload file of `load`. */
 import { InvalidArgumentError } from 'commander';
 import { quote } from '../../errors/quote.ts';
+import { checkStreamName } from '../../internal.ts';
 import { LINE_BYTES_DEFAULT, RECORD_BYTES_DEFAULT } from '../../limits/limits.ts';
 import type { TimestampUnit } from '../../text/event-time.ts';
 import { neededColumns } from '../../text/field-record.ts';
@@ -29,6 +30,10 @@ export interface FormatOptions {
   readonly singleHeader?: true;
   readonly crlf?: true;
   readonly raw?: true;
+  /** Only `ingest` has these three. */
+  readonly streamField?: string;
+  readonly prefix?: string;
+  readonly oddStream?: string;
 }
 
 const NAMES: OptionNames = {
@@ -92,26 +97,31 @@ export function parseSeparator(text: string): string {
 
 /** For one pass over an input. `onHeader` is shown each CSV header. */
 export async function lineOptionsOf(
-  options: FormatOptions,
+  given: FormatOptions,
   warn: Warn,
   onHeader: (text: Buffer, names: readonly (string | undefined)[]) => void = () => undefined,
 ): Promise<LineInputOptions> {
+  // With a stream for odd lines, the store alone judges their fields and sizes.
+  const takesOdd = given.oddStream !== undefined;
+  const options = takesOdd ? { ...given, keyField: undefined, timestampField: undefined } : given;
   const { jsonPath, keyField, timestampField, timestampUnit, dateOrder, header, crlf, raw } = options;
+  const { streamField, prefix = '' } = options;
   // Only this loads the parser.
   const csv = options.csv && (await import('../lines/csv-table.ts'));
   return {
-    format: formatOf(options),
+    format: formatOf(given),
     isFormatAssumed: options.format === undefined,
     jsonPath,
     keyField,
     timestampField,
     timestampUnit,
     dateOrder,
+    naming: streamField === undefined || takesOdd ? undefined : { streamField, prefix, checkName: checkStreamName },
     headers: header,
     crlf: crlf === true,
     raw: raw === true,
     maxLineBytes: LINE_BYTES_DEFAULT,
-    maxRecordBytes: RECORD_BYTES_DEFAULT,
+    maxRecordBytes: takesOdd ? LINE_BYTES_DEFAULT : RECORD_BYTES_DEFAULT,
     names: NAMES,
     pace: (taken) => taken,
     warn,

@@ -20,6 +20,7 @@ export interface HeaderOptions extends Pick<Dialect, 'quote'> {
   readonly singleHeader?: boolean | undefined;
   readonly keyField?: string | undefined;
   readonly timestampField?: string | undefined;
+  readonly streamField?: string | undefined;
   readonly optionNames: OptionNames;
   readonly warn: Warn;
 }

@@ -132,8 +132,9 @@ export class CsvTable implements Table {
     this.#members = header.names.map((name) => (name === undefined ? undefined : `${JSON.stringify(name)}:`));
     if (this.#options.singleHeader !== true) this.#names = header.replaced ?? header.names.map((name) => name ?? '');
     this.#isReordered = reorderedTest(this.#names);
-    const { keyField, timestampField } = this.#options;
-    this.shape = tableShape({ ...this.#options, ...header }, header.names, this.#names, [keyField, timestampField]);
+    const { keyField, timestampField, streamField } = this.#options;
+    const fields = [keyField, timestampField, streamField];
+    this.shape = tableShape({ ...this.#options, ...header }, header.names, this.#names, fields);
     this.#options.onHeader(text.subarray(0, header.end), header.names);
     return header;
   }

@@ -92,16 +92,18 @@ export function atomicBytesMax({ context }: Exchange): number {
   return Math.min(context.settings.maxBodyBytes, context.settings.maxLineBytes);
 }
 
-/** The memory of the body is accounted for until `use` is done with it, and is then freed. */
+/** The memory of the body is accounted for until `use` is done with it, and is then freed. `decode` sees it first. */
 export async function withBody<T>(
   exchange: Exchange,
   maxBytes: number,
   use: (body: Buffer) => T | Promise<T>,
+  decode?: (chunks: Chunks) => Promise<Chunks>,
 ): Promise<T> {
   const bytes = new ByteCollector();
   const room = exchange.context.bodyMemory.roomFor(exchange);
   try {
-    for await (const chunk of chunksOf(exchange, maxBytes)) {
+    const chunks = chunksOf(exchange, maxBytes);
+    for await (const chunk of decode === undefined ? chunks : await decode(chunks)) {
       bytes.push(chunk);
       await exchange.patiently(room.hold(bytes.length));
     }

@@ -25,6 +25,7 @@ import * as takes from './openapi/parameters.ts';
 import { FEED_PREFIX } from './openapi/schemas.ts';
 import { getFeedOverview, getOverview, getStreamOverview } from './overview.ts';
 import { readOne, readRange } from './read.ts';
+import { appendRoutedLines } from './routed-lines.ts';
 import type { Route } from './router.ts';
 import { getDisk, getHealth, getMetrics, getReadiness, getStats } from './status.ts';
 import { deleteStream, getStream, listStreams, patchStream, putStream, trimStream } from './streams.ts';
@@ -181,6 +182,25 @@ export const ROUTES: readonly Route[] = [
     problems: [409, 501, 507],
     checksPreconditions: true,
     checksBacklog: true,
+  }),
+  route('appendLines', 'POST', '/v1/lines', appendRoutedLines, {
+    summary: 'Append JSON lines to the streams that a field of each names, and respond once all are durable',
+    description:
+      'As `store.appendLines`. Missing streams are created. Blank lines are skipped, and gzip, zstd and byte order ' +
+      'marks are recognised and decoded. A refused request stores nothing. Without `oddStream`, it is a 400 with ' +
+      '`details.line` for an invalid line, and a 409 with `ERR_MILLRACE_TOO_MANY_STREAMS` beyond `maxNewStreams`. ' +
+      'It is a 413 beyond `maxBodyBytes`, `maxLineBytes` (100 MiB) or 500,000 lines. After a lost connection or a ' +
+      '5xx, some of the lines may be stored.',
+    parameters: { ...takes.ROUTED_LINES, ...takes.ENCODING },
+    body: bodyOf({ 'application/x-ndjson': anyObject() }),
+    responses: {
+      200: json(
+        'All lines are durable.',
+        object({ records: whole('In all streams.'), oddRecords: whole('Those that went to `oddStream` as odd.') }),
+      ),
+    },
+    problems: [409, 507],
+    headers: [],
   }),
   route('commitBatch', 'POST', '/v1/batch', commitBatch, {
     summary: 'Append to several streams and store consumer offsets, all or nothing',

@@ -140,6 +140,7 @@ static u32 read_csv(u32 *line) {
   *line += 1;
   if (is_blank) return BLANK;
   if (settings.time >= 0 && !take_time(cells[settings.time].at, cells[settings.time].end)) return UNSURE;
+  if (settings.stream >= 0 && !take_stream(cells[settings.stream].at, cells[settings.stream].end)) return UNSURE;
   u8 *key = begin_record(0), *value = settings.key < 0 ? key : put_cell(key, &cells[settings.key]);
   if (settings.key >= 0 && value == key) return UNSURE;
   if ((value = end_key_field(value, settings.key < 0 ? -1 : value - key, 0)) == 0) return UNSURE;

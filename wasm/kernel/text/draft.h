@@ -24,25 +24,27 @@ enum { EXPIRED = 1 };
 static struct {
   u32 form, record_bytes_max, is_published, header_count, header_bytes, doubts;
   /* The lengths of the paths, or for CSV the columns; -1 without that field. */
-  i32 key, time;
+  i32 key, time, stream;
   /* The power of ten that makes milliseconds of a number. */
   i32 power;
   u32 date_order;
+  /* The longest value of the stream field that is sure to give a name, and whether a stream takes the odd lines. */
+  u32 stream_bytes_max, takes_odd;
   double expired;
 } settings;
 
 /* `doubts` are those that the caller has warned of. */
 EXPORT("configure")
 void configure(u32 form, u32 record_bytes_max, u32 is_published, u32 header_count, u32 header_bytes, u32 doubts,
-               i32 key, i32 time, i32 power, u32 date_order) {
+               i32 key, i32 time, i32 stream, i32 power, u32 date_order, u32 stream_bytes_max, u32 takes_odd) {
   settings = (typeof(settings)){form, record_bytes_max, is_published, header_count, header_bytes, doubts, key, time,
-                                power, date_order, 0};
+                                stream, power, date_order, stream_bytes_max, takes_odd, 0};
 }
 
 static struct {
   u8 *start, *end;
   double time, id;
-  u32 user_bytes, value_bytes, headers, doubts;
+  u32 user_bytes, value_bytes, headers, doubts, stream_start, stream_end;
 } draft;
 
 /* Returns where the key goes. `has_headers`: the record has headers of its own. */
@@ -92,5 +94,17 @@ static int take_time(const u8 *at, const u8 *end) {
     if (time < YEAR_0 || time >= YEAR_10000) return 0;
   }
   draft.time = time;
+  return 1;
+}
+
+/*
+ * Takes the text of the stream field, which lies in the input. Returns whether it has no escape, and `stream-field.ts`
+ * is sure to accept it. Some control characters begin with 0xc2, and a reserved name begins with a dot or an @.
+ */
+static int take_stream(const u8 *at, const u8 *end) {
+  if (at == end || (u32)(end - at) > settings.stream_bytes_max || *at == '.' || *at == '@') return 0;
+  draft.stream_start = at - input, draft.stream_end = end - input;
+  for (; at < end; at++)
+    if (*at < ' ' || *at == '/' || *at == '\\' || *at == 0x7f || *at == 0xc2) return 0;
   return 1;
 }

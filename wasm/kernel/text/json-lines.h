@@ -73,6 +73,15 @@ static u32 read_fields(const u8 *at, const u8 *end, i32 count) {
     u32 quotes = *field.value == '"';
     if (!take_time(field.value + quotes, field.value_end - quotes)) return UNSURE;
   }
+  if (settings.stream >= 0) {
+    i32 found = find_field(count, stream_path, settings.stream, &field);
+    if (found == 0 && settings.takes_odd) return read_value(at, end);
+    if (found <= 0) return UNSURE;
+    /* The field may hold what a key may. */
+    u32 quotes = *field.value == '"';
+    if (!quotes && !put_key(scratch, field.value, field.value_end)) return UNSURE;
+    if (!take_stream(field.value + quotes, field.value_end - quotes)) return UNSURE;
+  }
   u8 *key = begin_record(0);
   if (settings.key < 0) return end_with_value(key, -1, at, end);
   u8 *out = find_field(count, key_path, settings.key, &field) > 0 ? put_key(key, field.value, field.value_end) : 0;
@@ -132,6 +141,9 @@ static u32 read_json(u8 *at, u8 *end) {
   const u8 *first = at;
   while (first < end && is_space(*first)) first++;
   if (first == end) return BLANK;
-  i32 count = *first == '{' ? members_of(at, end, outer) : -1;
-  return count < 0 ? UNSURE : settings.form == RECORDS ? read_record(count) : read_fields(at, end, count);
+  u32 syntax = *first == '{' ? scan(at, end, outer) : INVALID, count = scanned.members;
+  /* An object may follow a byte order mark. */
+  if (syntax == INVALID && settings.takes_odd && *at != 0xef) return read_value(at, end);
+  if (syntax != VALID || count > MEMBERS) return UNSURE;
+  return settings.form == RECORDS ? read_record(count) : read_fields(at, end, count);
 }

@@ -39,6 +39,8 @@ AREA(u32, ranges, 2 * INPUT_BYTES)
 AREA(double, times, ROWS)
 AREA(double, ids, ROWS)
 AREA(u32, first_lines, ROWS)
+/* For each staged record: where in the input the value of its stream field starts and ends. It is empty if odd. */
+AREA(u32, stream_ranges, 2 * ROWS)
 /* For each record to write, which also has its `times`. Starts count from the input's, and a length of -1 is null. */
 AREA(double, offsets, ROWS)
 AREA(i32, key_starts, ROWS)
@@ -50,6 +52,7 @@ AREA(i32, header_counts, ROWS)
 AREA(u8, value_kinds, ROWS)
 AREA(u8, key_path, PATH_BYTES)
 AREA(u8, time_path, PATH_BYTES)
+AREA(u8, stream_path, PATH_BYTES)
 /* The headers that every record gets, as they lie in a key field. */
 AREA(u8, common_headers, NAMES_BYTES)
 /* For CSV, `,"name":` of each column, and where each ends. For an export, what begins each line. See also `where.h`. */

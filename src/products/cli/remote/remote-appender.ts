@@ -30,18 +30,23 @@ interface Stored {
 /** What common proxies accept by default. A single larger record is sent alone. */
 const BODY_BYTES_MAX: number = MIB;
 
+/** Sends a request with so many records. */
+type Post = (query: Encoded['query'], body: Buffer, records: number) => Promise<Stored>;
+
+/** `path` is that of a stream. */
+export function postTo(client: Client, path: string): Post {
+  return (query, body) => client.json<Stored>({ method: 'POST', path: `${path}/records`, query, body }, 'records');
+}
+
 export class RemoteAppender implements AppendTarget {
-  readonly #client: Client;
-  readonly #path: string;
+  readonly #post: Post;
   readonly #queue: Batch[] = [];
   #bodyBytesMax = BODY_BYTES_MAX;
   #failure: { readonly error: unknown } | undefined;
   #kept: Kept = { records: 0, bytes: 0, firstOffset: undefined, nextOffset: undefined };
 
-  /** `path` is that of the stream. */
-  constructor(client: Client, path: string) {
-    this.#client = client;
-    this.#path = `${path}/records`;
+  constructor(post: Post) {
+    this.#post = post;
   }
 
   get kept(): Kept {
@@ -71,7 +76,7 @@ export class RemoteAppender implements AppendTarget {
   async #send(): Promise<Stored> {
     const { query, body, records } = this.#nextRequest();
     try {
-      return await this.#client.json<Stored>({ method: 'POST', path: this.#path, query, body }, 'records');
+      return await this.#post(query, body, records);
     } catch (error) {
       if (error instanceof UnknownOutcome) throw unknownOutcome(error, records);
       if (!(error instanceof RequestFailure)) throw error;

@@ -1,4 +1,5 @@
 /** The parameters of the routes, in the groups in which routes take them. */
+import { NEW_STREAMS_DEFAULT, STREAMS_MAX } from '../../../limits/limits.ts';
 import { TIMESTAMP_UNITS } from '../../../text/event-time.ts';
 import { DATE_ORDERS } from '../../../units/calendar-day.ts';
 import { PREVIEW_BYTES_MAX } from '../preview-lines.ts';
@@ -124,6 +125,27 @@ export const APPEND: Schemas = {
     'Publishing id of the first record; each later record gets the next id, unless its line has a `publishingId`. ' +
       'Must be sent with Millrace-Publisher.',
   ),
+};
+
+export const ROUTED_LINES: Schemas = {
+  prefix: string('Required. What the name of each stream begins with, such as `logs.`.'),
+  streamField: string('Required. The field or path whose string, number or boolean is the rest of the name.'),
+  oddStream: string(
+    'The whole name of the stream that takes each line that would otherwise be refused. Such a line is stored as it ' +
+      'is, and as several records if it exceeds the largest record.',
+  ),
+  ifNew: {
+    content: { 'application/json': { schema: ref('StreamOptions') } },
+    description: 'The settings of the streams that the request creates.',
+  },
+  maxNewStreams: {
+    ...between(0, STREAMS_MAX, 'How many streams the request may create, besides `oddStream`.'),
+    default: NEW_STREAMS_DEFAULT,
+  },
+  keyField: string('The field or path that holds the key.'),
+  timestampField: string('The field or path that holds the timestamp, as when appending to one stream.'),
+  timestampUnit: APPEND['timestampUnit'] as Schema,
+  dateOrder: APPEND['dateOrder'] as Schema,
 };
 
 const SELECTION: Schemas = {
