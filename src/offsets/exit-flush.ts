@@ -30,7 +30,8 @@ export class ExitFlush {
   }
 
   /**
-   * Called whenever a consumer's offset is stored or deleted. Arranges a flush for when the process is about to exit.
+   * Called whenever a consumer's offset is stored or deleted outside a batch. Arranges a flush for when the process is
+   * about to exit.
    */
   stored(streamId: number, reference: string, offset: number | undefined): void {
     if (this.#late !== undefined) {

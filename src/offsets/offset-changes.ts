@@ -15,7 +15,10 @@ export interface OffsetChanges {
   readonly delete: readonly string[];
 }
 
-/** Checks every name and offset before it applies any. Resolves when the changes are durable. */
+/**
+ * Checks every name and offset before it applies any. It then applies the changes one by one, not atomically, and
+ * resolves when all are durable.
+ */
 export async function changeOffsets(source: Stream | Feed, changes: OffsetChanges): Promise<void> {
   const stream = trackingStreamOf(source);
   const { subject, place } = termsOf(stream.name);
@@ -61,8 +64,9 @@ async function checkStart(source: Stream | Feed, offset: number): Promise<void> 
 }
 
 /**
- * Checks an offset that a consumer stores for itself: only a step back is refused for lying below the log start. A
- * first offset or a step forward is accepted, because it may be real progress that a trim has overtaken since.
+ * Checks an offset that a consumer stores for itself: it refuses a step back whose next record has been trimmed. A
+ * first offset or a step forward is accepted even then, because it may be real progress that a trim has overtaken
+ * since.
  */
 export async function checkRewind(source: Stream | Feed, reference: string, offset: number): Promise<void> {
   if (source instanceof Feed || offset >= ((await source.storedOffset(reference, undefined)) ?? -Infinity)) return;

@@ -4,13 +4,13 @@
  * written. A *step back* stores a lower offset than the consumer has. A consumer's *lag* is how much of the stream lies
  * after its offset.
  *
- * Every call of a `Stream` on its offsets begins here. A feed keeps its consumers in its *index*, a hidden stream. Each
- * *open* stream, one whose state is in memory, has a *tracker*, which buffers its offsets and also knows its
- * publishers' last ids. The parts are:
+ * Every call of a `Stream` on its offsets begins here. A feed keeps its consumers in its *index*, a hidden stream.
+ * Unless the store is read-only, each *open* stream, one whose state is in memory, gets a *tracker* when it needs one.
+ * The tracker buffers the stream's offsets and also knows its publishers' last ids. The parts are:
  *
  * - `wal`: the tracker of a store with a WAL. It writes tracking into the stream's *log*, that is, along with its
  *   records through the ring and the WAL into segments, as *deltas* (the changes) and *snapshots* (the whole state). A
- *   delta is made of *frames*, the unit in which anything enters the ring. A snapshot is taken when a *slot
+ *   delta is made of *frames*, the unit in which anything enters the ring. A snapshot that is due is taken when a *slot
  *   generation*, one use of a slot from its first frame to its sealing, ends.
  * - `diskless`: the tracker of a store without a WAL. It writes offsets to the coordinator. In both folders, a *batch*
  *   is a `store.batch()`: appends and offsets that its method `commit` stores atomically. Its *judge* decides whether
@@ -26,17 +26,18 @@
  * Storing an offset takes these steps:
  *
  * 1. The call waits for earlier calls on the stream that could affect it, such as a truncation.
- * 2. The offset is checked against the stream's end, and refused if it would move a running consumer of
- *    `millrace/consume`.
+ * 2. The offset is checked against the stream's end, and is refused if it would move a running consumer of
+ *    `millrace/consume` (see `OffsetGuards` and `judgeMove`).
  * 3. The tracker buffers the offset, and the call resolves.
- * 4. The tracker writes its buffer within the option `tracking.maxInterval` (5 s by default), or sooner on
- *    `store.flush()`, at close or at exit.
+ * 4. The tracker starts to write its buffer within the option `tracking.maxInterval` (5 s by default). It also writes
+ *    it on `store.flush()`, at close and at exit.
  *
  * These invariants hold:
  *
  * - The changes to one consumer take effect in the order of their calls, inside and outside batches.
  * - A crash may lose a step forward, which only repeats records. A step back or a deletion is durable before its call
- *   resolves, and so is any offset stored with `durable`.
+ *   resolves, and so is any offset stored with `durable`. A diskless store recognises a step back only by the offsets
+ *   that it has last seen, so it can miss one after another process has written, or in an outage.
  * - No stored offset lies beyond the stream's last record, so a truncation lowers offsets.
  * - A trim keeps the offsets of overtaken consumers. These offsets are *evicted*, or deleted, only when the stream has
  *   too many consumers.
@@ -81,9 +82,9 @@ export class Offsets implements StreamOffsets {
   }
 
   /**
-   * Looks up one consumer's offset. The coordinator can only list all offsets of a stream, so consumers that start at
-   * the same time share one listing. `tracked` returns a listing that includes this process's buffered offsets, or
-   * `undefined` in a read-only store.
+   * Looks up one consumer's offset in a shared store. The coordinator can only list all offsets of a stream, so
+   * consumers that start at the same time share one listing. `tracked` returns a listing that includes this process's
+   * buffered offsets, or `undefined` in a read-only store.
    */
   async sharedOffset(
     streamId: number,
@@ -155,9 +156,12 @@ async function storeOffset(
 }
 
 /**
- * In a diskless store, checks whether storing this offset would move a consumer of `millrace/consume`. Rejects if
- * another process is running that consumer. Resolves with `'durable'` if the consumer exists but is not running:
- * another process may start it at any time and must then see the offset, so the offset has to be written at once.
+ * In a diskless store, refreshes the tracker's listing of the coordinator's offsets. If the store is shared, it also
+ * checks whether storing this offset would move a consumer of `millrace/consume`. Rejects if another process is running
+ * that consumer. Resolves with `'durable'` if the consumer exists but is not running: another process may start it at
+ * any time and must then see the offset, so the offset has to be written at once. Both steps are skipped in an outage,
+ * and while this process has an unwritten offset of the consumer. The list of such consumers may be up to
+ * `tracking.maxInterval` old.
  */
 export function judgeMove(
   context: StreamContext,

@@ -1,4 +1,4 @@
-/** A tracker's buffer: the latest offset of each consumer that has not been written to the log yet. */
+/** The buffer of a tracker in a store with a WAL: each consumer's latest offset, until it is written to the log. */
 import { assert } from '../base/assert.ts';
 import { TRACKING_ENTRY, type TrackingEntry, trackingEntryBytes } from '../record/tracking-format.ts';
 

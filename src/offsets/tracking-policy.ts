@@ -1,24 +1,26 @@
 /**
- * Decides when a tracker writes its buffered offsets. It does no I/O, and callers pass in the time.
+ * Decides when a tracker in a store with a WAL writes its buffered offsets. It does no I/O, and callers pass in the
+ * time.
  *
- * Tracking may take only a small share of a stream's recent bytes, the *budget*. While tracking exceeds the budget, the
- * tracker waits longer, so that each delta replaces more calls. This keeps consumers that store offsets often from
- * crowding out the stream's records. Snapshots and publishing ids also count against the budget.
+ * Tracking should take only a small share of a stream's recent bytes, the *budget*. While tracking exceeds the budget,
+ * the tracker waits longer, up to `maxInterval`, so that each delta replaces more calls. This keeps consumers that
+ * store offsets often from crowding out the stream's records. Snapshots and publishing ids also count against the
+ * budget.
  */
 
 export interface TrackingSettings {
-  /** The most bytes of tracking to write for each byte of records. Default 0.05. */
+  /** The bytes of tracking for each byte of records above which deltas are put off. Default 0.05. */
   readonly budget: number;
   /**
-   * Milliseconds that a stored offset stays buffered at most. A crash may lose the offsets stored within that time.
-   * Default 5,000.
+   * The most milliseconds before the write of a buffered offset starts, whatever the budget. A crash may lose the
+   * offsets that are not written yet. Default 5,000.
    */
   readonly maxInterval: number;
 }
 
 export const TRACKING_SETTINGS_DEFAULT: TrackingSettings = { budget: 0.05, maxInterval: 5_000 };
 
-/** Milliseconds between deltas while the budget allows them. */
+/** Milliseconds between deltas while the budget allows them, unless `maxInterval` is shorter. */
 export const TRACKING_MIN_INTERVAL = 100;
 /** Written bytes count half after this many milliseconds, so that the budget follows recent traffic. */
 const HALF_LIFE = 60_000;

@@ -1,8 +1,8 @@
 /**
  * Records that somebody else has stored an offset under the name of a consumer of `millrace/consume`, by setting the
  * flag `moved` in the metadata of the consumer's copies stream. The consumer looks at the flag when it next starts. The
- * offset alone cannot reveal a move, because it may equal the one that the consumer stored itself. Such a move still
- * matters: the consumer finishes records out of order, and must now repeat those beyond its offset
+ * offset alone cannot reveal every move, because it may equal the one that the consumer stored itself. Such a move
+ * still matters: the consumer finishes records out of order, and must now repeat those beyond its offset
  * (docs/internals/decisions/consume.md).
  *
  * Flags are written in *rounds*, one round at a time. Each round covers all moves that were noted before it began.
@@ -52,9 +52,9 @@ export class ConsumerMoves {
   }
 
   /**
-   * Called for each stored offset. A store that is not shared starts to set the flag at once, if one is needed, and
-   * returns the promise of that. In a shared store this only notes the reference, and the tracker has `flag` called
-   * before it writes offsets.
+   * Called for each offset that may be a move. A store that is not shared starts to set the flag at once, if one is
+   * needed, and returns the promise of that. In a shared store this only notes the reference, and the tracker has
+   * `flag` called before it writes offsets.
    */
   note(sourceId: number, reference: string): Promise<void> | undefined {
     const { shared } = this.#parts;

@@ -9,15 +9,16 @@ export interface OffsetGuard {
 }
 
 /**
- * Keeps other code from storing an offset under the name of a running consumer of `millrace/consume`. That includes the
- * consumer's own handler: after a crash, an offset that the handler stored would look like a move by an operator, and a
- * consumer that is moved forward drops its waiting records.
+ * Keeps other code from storing an offset under the name of a consumer of `millrace/consume` that is running in this
+ * process. That includes the consumer's own handler: after a crash, an offset that the handler stored would look like a
+ * move by an operator, and a consumer that is moved forward drops its waiting records.
  */
 export class OffsetGuards {
   readonly #guards = new Map<string, OffsetGuard>();
 
   /**
    * Keeps other code from storing the offset `only` under the consumer's name, or any offset if `only` is undefined.
+   * `only` is for a handler that has timed out, and may store its record's offset after the consumer has stopped.
    * Returns a function that removes the guard.
    */
   add(streamId: number, reference: string, only: number | undefined, guard: OffsetGuard): () => void {
@@ -29,8 +30,8 @@ export class OffsetGuards {
   }
 
   /**
-   * Returns true if `storeOffset` should do nothing, because the handler is processing that record and the consumer
-   * will store the progress itself. Throws for any other guarded offset, and returns false for an unguarded one.
+   * Returns true if `storeOffset` should do nothing, because the handler is processing that record and only the
+   * consumer may store its progress. Throws for any other guarded offset, and returns false for an unguarded one.
    */
   ignores(streamId: number, reference: string, offset: number): boolean {
     if (this.#guards.size === 0) return false;

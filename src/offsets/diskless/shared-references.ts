@@ -4,8 +4,8 @@
  * the commit of its records, and only if the coordinator still has the id that this process expected. If not, another
  * process has published under the same name, which is a *conflict*.
  *
- * A buffered offset reaches the coordinator seconds after its call, perhaps after a newer offset from another process.
- * So each write carries the time of the call, which PostgreSQL converts to its own clock, and the later call wins
+ * A buffered offset may reach the coordinator seconds after its call, and after a newer offset from another process. So
+ * each write carries the time of the call, which PostgreSQL converts to its own clock, and the later call wins
  * (`consumer_stamps` in docs/internals/formats/postgres.md). These designs were rejected:
  *
  * - Writing each offset at once would make every `storeOffset` a transaction, and let it fail in an outage.
@@ -51,8 +51,8 @@ export interface SharedReferencesHost {
    */
   readonly lastIdLookups?: LastIdLookupsHost;
   /**
-   * The milliseconds between two writes of buffered offsets. If the last write is already that long ago, a new offset
-   * waits only for `TRACKING_MIN_INTERVAL`.
+   * The milliseconds from one write of offsets to the next background write. If the last write is already that long
+   * ago, a new offset waits at most `TRACKING_MIN_INTERVAL`.
    */
   readonly maxInterval: number;
   /** Calls `callback` after the delay. Returns a function that cancels the timer. */
@@ -397,7 +397,10 @@ export class SharedReferences implements StreamReferences {
     this.#host.changed?.();
   }
 
-  /** Records that the publisher has committed this id, perhaps in another process. A higher id in memory stays. */
+  /**
+   * Records that the publisher has committed this id, perhaps in another process. Does nothing if memory holds a higher
+   * id for the publisher, or none.
+   */
   advance(reference: string, lastPublished: LastPublished): void {
     const known = this.#publishers.get(reference);
     if (known !== undefined && known.publishingId <= lastPublished.publishingId)

@@ -57,7 +57,8 @@ export class ExternalConsumers {
    * Lists the stream's own and its external consumers, with lags that count the records left to read. HTTP clients get
    * this list with a stream's description, even if they only want to append, so it must not wait for a slow object
    * store. If counting records takes too long, the lags count offsets instead, including those whose records key
-   * compaction has removed. The count continues, and later lists use its cached results.
+   * compaction has removed, and the consumers of `millrace/consume` are left out. The count continues, and later lists
+   * use its cached results.
    */
   async listWithStored(stream: Stream): Promise<ConsumerOffset[]> {
     const counting = this.#list('records', stream).then(async (stored) => {

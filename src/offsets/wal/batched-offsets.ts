@@ -22,7 +22,7 @@ export class BatchedOffsets {
    * batch since its `commit` was called.
    */
   readonly #waiting = new Map<BatchedSet, Set<string>>();
-  /** What queries answer for references whose last offset is in the log, but not durable. */
+  /** What queries answer for the consumers whose last offset is from a batch that is in the log, but not durable. */
   readonly #shown = new Map<string, Shown>();
 
   get isIdle(): boolean {

@@ -3,11 +3,12 @@
  * to the log as one delta at intervals that `waitBeforeDelta` chooses so that tracking stays a small share of the
  * stream's bytes. Publishing ids need no delta, because the frames of their records carry them.
  *
- * `state` holds exactly the tracking that has entered the log, and never a buffered offset. So a snapshot of `state`
- * contains nothing that the log up to that point lacks.
+ * `state` holds the tracking that has entered the log, and never a buffered offset. So a snapshot of `state` contains
+ * no consumer's offset that the log up to that point lacks.
  *
  * A *Kafka publisher* is a publisher that millrace's Kafka server makes for a client with idempotent writes. Each start
- * of a client makes a new one, so they *expire*: the tracker forgets those that have been idle for a day or more.
+ * of a client makes a new one, so they *expire*: about once a day, as long as any of them writes, the tracker forgets
+ * those that have been idle for a day or more.
  */
 import { assert } from '../../base/assert.ts';
 import { type Clock, SteadyTime } from '../../base/clock.ts';
@@ -165,7 +166,10 @@ export class StreamTracker implements StreamReferences {
     return count > Math.max(REFERENCES_MAX, this.#references.inLog) ? this.#noRoom() : undefined;
   }
 
-  /** Writes a batch's offsets to the log through `write`. They replace any buffered offsets of the same consumers. */
+  /**
+   * Writes a batch's offsets to the log through `write`. They replace the buffered offsets of the same consumers,
+   * except that an offset stored after the batch's `commit` was called is written instead of the batch's.
+   */
   placeBatch(offsets: BatchedSet, write: (entry: TrackingEntry) => void): void {
     for (const [reference, offset] of this.batched.placed(offsets, (reference) => this.offset(reference))) {
       const entry = entryOf(reference, offset);
