@@ -1,6 +1,7 @@
 /**
- * The last ids of a stream's publishers, in a producer's thread that holds the stream. It asks the store's thread for
- * each last id only once, because no other thread can append while this one holds the stream.
+ * The last ids of a stream's publishers, in a producer's thread that holds the stream. It asks the store's thread for a
+ * last id when that is first needed, and keeps the answer, because no other thread can append while this one holds the
+ * stream.
  */
 import { type LastPublished, TrackingState } from '../record/tracking-state.ts';
 import { addGap } from './refused-ids.ts';

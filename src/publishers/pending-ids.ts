@@ -142,8 +142,8 @@ export class PendingIds implements Publishing, PublisherTag {
   }
 
   /**
-   * Returns the highest pending id. Later appends get a new object instead of being added to this one, so the result
-   * does not change afterwards.
+   * Returns the highest id that was handed to the lane, which may be durable by now. Later appends get a new object
+   * instead of being added to this one, so the result does not change afterwards.
    */
   latest(): PendingId | undefined {
     this.#close();
@@ -151,8 +151,8 @@ export class PendingIds implements Publishing, PublisherTag {
   }
 
   /**
-   * Whether single appends are in flight. If so, no other thread can have taken the stream since they began, and
-   * `lastId` is the publisher's true last id.
+   * Whether single appends are in flight, and further ones may still be added to their pending id. If so, no other
+   * thread can have taken the stream since they began, and `lastId` is the publisher's true last id.
    */
   get isInFlight(): boolean {
     return this.#open?.isDurable === false;

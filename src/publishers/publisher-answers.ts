@@ -24,7 +24,7 @@ export interface PublishedRange {
 }
 
 /**
- * `appended` resolves with the offset of a call's first fresh record, and `confirmed` is a shared store's check that
+ * `appended` resolves with the offset of a call's first fresh record, and `confirmed` is a diskless store's check that
  * the originals of its duplicates are stored. Resolves as `appended` does, unless `confirmed` rejects. If an original
  * is missing, the error also tells the sender that the call's fresh records are stored.
  */

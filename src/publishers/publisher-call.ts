@@ -31,7 +31,7 @@ export interface Outcome {
   readonly ids: readonly number[];
   /** Whether each record is fresh. The list is left empty if the records are staged and all fresh. */
   readonly isFresh: readonly boolean[];
-  /** Resolves with the offset of the first fresh record. */
+  /** Resolves once the records are durable, with the offset of the first fresh one, or with 0 if none is fresh. */
   readonly durable: Promise<number>;
   readonly splits: readonly GroupSplit[];
   /** Resolves with the offset of a duplicate's original, if that is known. */

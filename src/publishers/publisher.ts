@@ -15,8 +15,8 @@
  * 1. It waits while an earlier call, such as a truncation, *blocks* the stream, and until the last id is loaded. The
  *    stream's `PublisherReferences`, or *references*, load and keep the last ids.
  * 2. `Publisher` separates the fresh records from the duplicates.
- * 3. `RefusedIds` checks that no fresh id passes a refused one. A retry that arrives before the retry of a lower id
- *    waits in `EarlyRetries`.
+ * 3. `RefusedIds` checks that no fresh id passes a refused one. A retry that arrives before the retry of a lower id may
+ *    wait in `EarlyRetries`.
  * 4. `PendingIds` hands the fresh records to the lane. A record is *placed* once it is in the ring. Until then it waits
  *    in the lane's queue, from which a caller that gives up can *withdraw* it.
  * 5. `publisher-answers.ts` builds the result once the records are durable.
@@ -27,11 +27,11 @@
  *   lane in the order of their ids.
  * - A duplicate is answered only once its original is durable.
  * - Every refusal is noted in `RefusedIds` before the next call's ids are looked at, so that a refused id does not pass
- *   for a duplicate.
+ *   for a duplicate. `RefusedIds` is kept only in memory, so a restart forgets it.
  *
- * A *stream handle* is a `Stream` object. Only one thread at a time appends to a stream, and is said to *hold* it: a
- * producer, or the *store's thread*, which opened the store. A flush *commits* by registering its segment with the
- * coordinator. In a shared store, the commit also checks and advances the last ids.
+ * A *stream handle* is a `Stream` object. Only one thread of a process at a time appends to a stream, and is said to
+ * *hold* it: a producer, or the *store's thread*, which opened the store. A flush *commits* by registering its segment
+ * with the coordinator. Without a WAL, the commit also checks and advances the last ids.
  *
  * *Staged* records are records whose bytes were gathered in one buffer (`StagedRecords`). A *frame* holds consecutive
  * records of one stream, and its *tag* names their publisher and the id of the last record. Without a WAL, the records
@@ -136,7 +136,8 @@ export interface PublisherHost {
 /**
  * A writer that deduplicates its records, returned by `stream.publisher(reference)`. It appends nothing for a
  * publishing id that is not above its last id, even after a restart. After a retryable refusal, higher ids are refused
- * too until the refused ones are sent again, in order, or 5 s have passed.
+ * too until the refused ones are sent again, in order, or are given up. They are given up by `skipRefused`, or if no
+ * retry comes for 5 s, or for 2 minutes once the sender has begun to resend them.
  */
 export class Publisher {
   /** The name that its ids are stored under. */
@@ -159,7 +160,8 @@ export class Publisher {
 
   /**
    * Appends a record under an id that grows from call to call. An id at or below the publisher's last one is a
-   * duplicate: it is answered once the original is durable, and nothing is appended.
+   * duplicate: it is answered once the original is durable, and nothing is appended. If the id is known to have been
+   * refused and then passed by a higher one, the call rejects instead.
    */
   append(publishingId: number, value: ValueInput, options: RecordOptions = NO_OPTIONS): Promise<Published> {
     return this.appendUntil(undefined, publishingId, value, options);
@@ -256,7 +258,7 @@ export class Publisher {
   /**
    * Appends each line of `chunk` as a record, like `Stream.appendLines`, with ids that count up from `firstId`, one for
    * each record. Records whose ids are at or below the last one are duplicates, so a retry may overlap what was stored.
-   * If a line is refused, no line of `chunk` is stored.
+   * If a line is invalid or too large, no line of `chunk` is stored.
    */
   async appendLines(
     firstId: number,
@@ -336,7 +338,9 @@ export class Publisher {
 
   /**
    * The highest id published so far, appends in flight included; `undefined` when there is none. With `durable` it
-   * resolves once that id is durable, and rejects if a failed write or an outage leaves that unknown.
+   * resolves once that id is durable, and rejects if a failed write or an outage leaves that unknown. In a shared
+   * store, the answer may lack ids published through other processes, unless `durable` is set and no append is in
+   * flight.
    */
   async lastPublishingId(options: LastIdOptions = {}): Promise<number | undefined> {
     checkOptionNames(options, LAST_ID_OPTIONS, 'lastPublishingId');
@@ -394,7 +398,7 @@ export class Publisher {
 
   /**
    * Whether the last id may have risen elsewhere while this publisher was idle. `#loaded` is set only where the last id
-   * had to be fetched, as in a shared store.
+   * had to be fetched: in a diskless store, and in a producer.
    */
   get #mayBeBehind(): boolean {
     return this.#loaded !== undefined && this.#isIdle;

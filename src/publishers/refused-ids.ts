@@ -1,6 +1,6 @@
 /**
- * Remembers the refused ids of one publisher. Deduplication compares only with the last id, so storing a higher id
- * would make the retry of a refused one look like a duplicate. A refused id goes through these states:
+ * Remembers the refused ids of one publisher, in memory only. Deduplication compares only with the last id, so storing
+ * a higher id would make the retry of a refused one look like a duplicate. A refused id goes through these states:
  *
  * 1. After a retryable error it is *awaited*: higher ids are held back until the sender resends it.
  * 2. It is *dropped* if its error is not retryable, if the sender skips it, or if no retry comes within the *retry
@@ -193,9 +193,9 @@ export class RefusedIds {
   }
 
   /**
-   * Returns an awaited id that the fresh `ids` would pass, if there is one. If the retry window is over, it drops all
-   * awaited ids instead. `now` is `undefined` while earlier appends are in flight. The window cannot end then, because
-   * the sender may be waiting for their answers before it retries.
+   * Returns an awaited id that the fresh `ids` would pass, if there is one. If the retry window is over, or the sender
+   * is taken to shed load, it drops all awaited ids instead. `now` is `undefined` while earlier appends are in flight.
+   * The window cannot end then, because the sender may be waiting for their answers before it retries.
    */
   missing(last: number, ids: readonly number[], now: number | undefined): number | undefined {
     const { awaited } = this.state;
@@ -237,7 +237,7 @@ export class RefusedIds {
     );
   }
 
-  /** Throws if an id at or below the last one was skipped, not stored. */
+  /** Takes an id at or below the last id, and throws if it lies in a gap, so that its record is not stored. */
   checkDuplicate(publishingId: number): void {
     const { gaps } = this.state;
     const gap = gaps[partitionPoint(gaps, ([, to]) => to < publishingId)];

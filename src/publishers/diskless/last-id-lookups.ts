@@ -1,10 +1,10 @@
 /**
- * Asks the coordinator for the last ids of a shared stream, and confirms duplicates before they are answered.
+ * Asks the coordinator for the last ids of a diskless store's stream, and confirms duplicates before answering them.
  *
- * A process that already knows a higher id answers "duplicate" without comparing records, as a store that is not shared
- * does. That would be wrong for an id that a conflict has refused, whose record may not be stored. So a process *notes*
- * such ids with the coordinator before it reports the conflict, and later also the range of ids that it holds back
- * because of it. PostgreSQL keeps the notes for at least a week, in the table `consumer_stamps`.
+ * A process that already knows a higher id answers "duplicate" without comparing records, as a store with a WAL does.
+ * That would be wrong for an id that a conflict has refused, whose record may not be stored. So a process *notes* such
+ * ids with the coordinator before it reports the conflict, and later also the range of ids that it holds back because
+ * of it. PostgreSQL keeps the notes for at least a week, in the table `consumer_stamps`.
  *
  * Before any duplicate is answered, `confirm` asks for the notes and whether the stream still exists, in one query for
  * the calls that arrive together. For a noted id it searches the stream for the original. An equal record confirms the
@@ -93,7 +93,7 @@ export class LastIdLookups {
     const { coordinator, lookups, waitLimit } = this.#host;
     const write = (): Promise<void> =>
       coordinator.noteRefusedIds(this.#streamId, reference, note.ids, []).catch((error: unknown) => {
-        // An error that is not retryable means that this coordinator cannot keep notes, so do not try again.
+        // After an error that is not retryable, as from a coordinator that cannot keep notes, do not try again.
         if (!isMillraceError(error) || error.retryable) throw error;
       });
     const failed = (): void => {
@@ -116,8 +116,7 @@ export class LastIdLookups {
         const id = record.publishingId;
         if (ids.has(id) || id < unknown[0] || id > unknown[1]) record.isRefuted = ids.has(id);
         // An interrupted search is worth a retry. If the original is gone for good, the record's verdict stays as it
-        // was: unless a conflict has refuted it, it is a duplicate by the last id alone, as in a store that is not
-        // shared.
+        // was: unless a conflict has refuted it, it is a duplicate by the last id alone, as in a store with a WAL.
         else if (wasInterrupted && !record.isRefuted) throw unconfirmed(reference, 'the originals could not be read');
       }
     }

@@ -19,9 +19,9 @@ import type { SegmentAccess } from '../../read/segment-access.ts';
 import type { IdBound } from '../../record/published-position.ts';
 import type { RecordBatch, StreamRecord } from '../../record/record-batch.ts';
 
-/** A search reads at most this many bytes, backwards from the publisher's latest record. */
+/** A search reads backwards from the publisher's latest record, and stops once it has read this many bytes. */
 const SEARCH_BYTES: number = 64 * MIB;
-/** The searches of one commit get this many milliseconds in all, because the process's later commits wait for them. */
+/** Searches that run together get this many milliseconds in all, because later commits may be waiting for them. */
 const SEARCH_TIME = 5_000;
 
 type Content = Pick<StreamRecord, 'key' | 'value'>;

@@ -11,9 +11,11 @@
  *   `ERR_MILLRACE_CONFLICT`. A resend gets `ERR_MILLRACE_INVALID_ARGUMENT`, and needs a new id.
  * - No verdict, because of an outage or the search's time limit: the append is a duplicate if the refused records
  *   include the publisher's last id, which suggests that the same call was stored elsewhere. Otherwise it is a
- *   conflict. A resend gets `ERR_MILLRACE_UNAVAILABLE`, and can be retried.
+ *   conflict. A resend after that conflict searches again. If that search is interrupted too, the resend gets
+ *   `ERR_MILLRACE_UNAVAILABLE`, and can be retried.
  * - No verdict for good, because records are removed or lost, or the search reaches its limit in bytes: the append is
- *   answered as in the previous case. A resend is a duplicate, like any id that is not above the last id.
+ *   answered as in the previous case. A resend is a duplicate, like any id that is not above the last id. But if the
+ *   search found another record under one of the other refused ids, this process refuses the resend too.
  *
  * A conflict also rejects the publisher's other appends in that run, those in flight behind them, and any trim of the
  * stream that is waiting for these appends. Other callers' appends succeed. If the publisher's last id reaches the
