@@ -3,7 +3,10 @@ import { CLEANER_INTERVAL, type Grace, shortGrace } from '../../compaction/view/
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import { timeLeft } from '../../coordinator/object-deadline.ts';
 
-/** The grace period, and the pause between two rounds, each take at most this share of a deletion deadline. */
+/**
+ * A deletion deadline that shortens the grace period limits it to this share of the deadline. The pause between two
+ * rounds has the same limit, though it is never below 100 ms.
+ */
 export const DEADLINE_SHARE: number = 1 / 4;
 
 export type GarbageObject = Pick<
@@ -18,7 +21,10 @@ export interface GarbageLimits {
   readonly allowanceBytes: number;
   /** The shortest deletion deadline of any stream; `Infinity` without one. */
   readonly deadline: number;
-  /** Whether garbage under a deletion deadline is deleted without any grace period. */
+  /**
+   * Whether garbage under a deletion deadline is deleted without any grace period. While any stream has a deadline,
+   * that is all garbage.
+   */
   readonly hurried: boolean;
 }
 
@@ -44,6 +50,7 @@ export function earlyGarbage(garbage: readonly GarbageObject[], limits: GarbageL
  * Returns the grace period, shortened as far as deletion deadlines require. It serves the stores whose garbage is never
  * deleted early to save space: shared ones, and those whose user has set the grace period. `deadline` is the shortest
  * deadline of any stream. `least` is the least time that any object had left until its deadline when it became garbage.
+ * With `hurried`, a grace period that has to be shortened becomes 0.
  *
  * The result applies to all garbage, because older objects may hold copies of the records that must be erased. Little
  * is lost by that: a long grace period keeps a dump of PostgreSQL restorable, and once one object that the dump refers

@@ -18,9 +18,9 @@ export interface OrphanOptions {
   /** Only report. Default false. */
   readonly dryRun?: boolean;
   /**
-   * An object counts as an orphan only if it was written at least this many milliseconds ago, which must be at least an
-   * hour. If the coordinator's metadata was restored from a backup, this must exceed the backup's age, because objects
-   * written after the backup look like orphans. Default 24 hours.
+   * An object counts as an orphan only if it was written at least this long ago, which must be at least an hour. If the
+   * coordinator's metadata was restored from a backup, this must exceed the backup's age, because objects written after
+   * the backup look like orphans. Default 24 hours.
    */
   readonly minAge?: DurationInput;
 }
@@ -39,13 +39,16 @@ export interface OrphanReport {
   readonly listed: readonly ObjectEntry[];
   /** The number of unknown objects that are younger than `minAge`. */
   readonly young: number;
-  /** The keys of up to a thousand unknown objects that are not recognisably this store's. They are never deleted. */
+  /**
+   * The keys of up to a thousand unknown objects that are older than `minAge`, but are not recognisably this store's.
+   * They are never deleted.
+   */
   readonly foreign: readonly string[];
   /** How many abandoned temporary files and unfinished uploads were deleted, or were found by a dry run. */
   readonly unfinished: number;
   /** Why unfinished objects could not be listed or removed, such as a missing permission. Otherwise it is absent. */
   readonly unfinishedSkipped?: string;
-  /** The number of objects in the object store. */
+  /** The number of objects in the object store, except those that record which store owns the location. */
   readonly objects: number;
 }
 
@@ -61,7 +64,7 @@ export interface OrphanSearch {
   readonly objects: ObjectStore;
   readonly storeId: Uint8Array;
   /**
-   * The time of day, ignoring any forward jump of the clock since the store opened. It is used to tell the age of
+   * The wall clock's time, ignoring any forward jump of the clock since the store opened. It is used to tell the age of
    * temporary files and unfinished uploads, so that such a jump does not make a write in progress look abandoned.
    */
   readonly time: SteadyTime;
@@ -71,7 +74,7 @@ export interface OrphanSearch {
   readonly isSegmentOf: (objects: ObjectStore, storeId: Uint8Array, entry: ObjectEntry) => Promise<boolean>;
 }
 
-/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` for an age that is not safe. */
+/** Rejects with `ERR_MILLRACE_INVALID_ARGUMENT` if `minAge` is under an hour. */
 export async function removeOrphans(search: OrphanSearch, options: OrphanOptions = {}): Promise<OrphanReport> {
   checkOptionNames(options, OPTION_NAMES, 'removeOrphans');
   const dryRun = flag('dryRun', options.dryRun);

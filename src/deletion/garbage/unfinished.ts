@@ -7,7 +7,7 @@ import { COORDINATOR_TIMES_DEFAULT, type Coordinator } from '../../coordinator/c
 import { isMillraceError, type MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStore } from '../../object/object-store.ts';
 
-/** No write outlasts the reservation of its key. That time is doubled to allow for clocks that differ. */
+/** A write must end before the reservation of its key expires. That time is doubled to allow for clocks that differ. */
 const UNFINISHED_AGE: number = 2 * COORDINATOR_TIMES_DEFAULT.reservationTtl;
 const SWEEP_REFUSALS = ['ERR_MILLRACE_UNSUPPORTED', 'ERR_MILLRACE_REFUSED', 'ERR_MILLRACE_NOT_OWNER'] as const;
 
@@ -21,18 +21,19 @@ export function isSweepRefused(error: unknown): error is MillraceError {
 }
 
 /**
- * An unfinished object that was last written before the returned time is abandoned. The earlier of the coordinator's
- * time and this process's decides, so that a jump of one clock cannot make a write in progress look abandoned.
+ * A temporary file that was last written before the returned time is abandoned, and so is an upload that began before
+ * it. The earlier of the coordinator's time and this process's decides, so that a jump of one clock cannot make a write
+ * in progress look abandoned.
  */
 export function unfinishedBefore(coordinatorTime: number, time: SteadyTime): number {
   return Math.min(coordinatorTime, time.now()) - UNFINISHED_AGE;
 }
 
 /**
- * Runs at open, and deletes the objects that the previous writer reserved and never committed. That process has ended,
- * and no reader ever saw them. With `sweeps`, its unfinished objects are deleted too, whatever their age. That applies
- * only to unfinished objects whose keys the coordinator knows, because another store may be writing to the same
- * location.
+ * Runs when a store that is not shared opens for writing, and deletes the objects that the previous writer reserved and
+ * never committed. That process has ended, and no reader ever saw them. With `sweeps`, its unfinished objects are
+ * deleted too, whatever their age. That applies only to unfinished objects whose keys the coordinator knows, because
+ * another store may be writing to the same location.
  */
 export async function removeUnfinished(coordinator: Coordinator, objects: ObjectStore, sweeps = false): Promise<void> {
   const isOwn = async (key: string): Promise<boolean> => (await coordinator.classifyKeys([key]))[0] !== 'unknown';

@@ -49,7 +49,7 @@ export class CompactedSizeTrims {
   readonly #waiting = new Set<number>();
   readonly #slicer = new Slicer();
 
-  /** Keeps in `overfull` the ids of the compacted streams that need key compaction to meet their limit. */
+  /** Keeps in `overfull` the ids of the streams that need key compaction to meet their limit and have no `minLag`. */
   constructor(source: RecordSource, clock: Clock, overfull: Set<number>) {
     this.#source = source;
     this.#clock = clock;

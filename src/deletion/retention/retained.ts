@@ -2,8 +2,9 @@
  * Finds the expired records of a stream, also inside a run.
  *
  * Two kinds of timestamp say nothing about a record's age: *early* ones, from before 1973, and *future* ones, over a
- * day ahead. Such a record ages from when it was stored, which is the commit of its first segment. While the store's
- * own clock is before 1973, no timestamp counts as early.
+ * day ahead. Such a record ages from when it was stored, which is the commit of its first segment. A future one is
+ * removed only together with an expired record that follows it. While the store's own clock is before 1973, no
+ * timestamp counts as early.
  *
  * A rewrite gives a segment a new commit time, so compaction first saves the old time in the coordinator, as a *date
  * marker*. To limit the number of markers, the time may be rounded up by as much as `maxAge` / 32. If

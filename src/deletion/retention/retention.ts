@@ -3,9 +3,10 @@
  * starts, and trims them. Each trim names the epoch and the config from which it was computed, and the coordinator
  * refuses the trim if either has changed.
  *
- * `trimRuns` removes whole runs. It needs only metadata, and is cheap enough to follow every commit. `pass` reads
- * segments to trim inside a run. That is needed because a merged run may span weeks, hold a record whose timestamp is
- * so far in the future that the run never expires whole, or be larger than `retention.maxBytes`.
+ * `trimRuns` removes whole runs. It needs only metadata, and is cheap enough to follow every flush of a store that is
+ * not shared. `pass` reads segments to trim inside a run. That is needed because a merged run may span weeks, hold a
+ * record whose timestamp is so far in the future that the run never expires whole, or be larger than
+ * `retention.maxBytes`.
  */
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
@@ -61,8 +62,8 @@ export class Retention {
   #requested: Promise<void> | undefined;
 
   /**
-   * Retention puts into `overfull` the ids of the streams that need key compaction to get within `maxBytes`. Compaction
-   * reads that set.
+   * Retention puts into `overfull` the ids of the streams that need key compaction to get within `maxBytes`, except
+   * those with `keyCompaction.minLag`. Compaction reads that set.
    */
   constructor(parts: RetentionParts, overfull: Set<number> = new Set()) {
     this.#parts = parts;
@@ -181,7 +182,8 @@ export class Retention {
    * Returns the ids of the streams that may have expired records. A run with timestamps in the future does not stop
    * expiry: it can be removed together with expired records that follow it. So the coordinator, which normally selects
    * the streams, judges each by its first run that is not in the future. But if the coordinator's clock is ahead, it
-   * takes such a run for a recent one, and looks no further. In that case, every stream with a `maxAge` is returned.
+   * takes such a run for a recent one, and looks no further. So if it is over a minute ahead of this process's clock,
+   * every stream with a `maxAge` is returned.
    */
   async #expiring(): Promise<number[]> {
     const { coordinator } = this.#parts;
@@ -250,7 +252,10 @@ export class Retention {
     return [...finished];
   }
 
-  /** Reports an error, unless it only means that the stream was deleted or the object was replaced in the meantime. */
+  /**
+   * Reports an error, unless this pass has already met its cause, or it only means that the stream was deleted or the
+   * object was replaced in the meantime.
+   */
   async #report(error: unknown): Promise<void> {
     if (isMillraceError(error, 'ERR_MILLRACE_STREAM_NOT_FOUND')) return;
     const key = culpritOf(error);

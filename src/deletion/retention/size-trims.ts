@@ -37,7 +37,10 @@ export class SizeTrims {
     this.#source = source;
   }
 
-  /** Returns the streams that may hold over `TRIM_ABOVE` times their `maxBytes`. The caller calls `find` for each. */
+  /**
+   * Returns the streams that may hold over `TRIM_ABOVE` (1.25) times their `maxBytes`. The caller calls `find` for
+   * those that are not compacted.
+   */
   async due(): Promise<OversizedStream[]> {
     const due: OversizedStream[] = [];
     const trims = new Map<number, Trim>();

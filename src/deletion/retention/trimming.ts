@@ -45,13 +45,14 @@ export class Trimming {
   }
 
   /**
-   * Whether no trim is running or queued. If so, the host's `trimmed` has been called for every move of a log start.
+   * Whether no group, and no work passed to `alone`, is running or queued. If so, the host's `trimmed` has been called
+   * for every move of a log start that this process has made.
    */
   get isSettled(): boolean {
     return this.#turns.isIdle;
   }
 
-  /** Runs `work` after the trims and truncations that are under way. No log start moves while it runs. */
+  /** Runs `work` after the trims and truncations that are under way. This process moves no log start meanwhile. */
   exclusively<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.afterCalls(work);
   }
@@ -85,7 +86,10 @@ export class Trimming {
     });
   }
 
-  /** Runs the `commit` of a truncation in a group with those of other streams, so that they share a sync. */
+  /**
+   * Runs `commit` in the next group, so that it shares a sync with other streams. A truncation uses this for the trim
+   * of no records with which it starts a deletion deadline.
+   */
   together<T>(commit: () => Promise<T>): Promise<T> {
     return this.#turns.together(commit);
   }
@@ -117,9 +121,9 @@ export class Trimming {
   }
 
   /**
-   * Calls `trimmed` again for each trim whose flush has now been committed, and must be called within `alone`. The
-   * flush may have written runs below the log start, which stay as long as they hold the stream's current tracking. The
-   * call makes the store write that tracking anew, so that those runs can be freed.
+   * Calls `trimmed` again for each stream in `#unflushed` whose flush has now been committed, and must be called within
+   * `alone`. The flush may have written runs below the log start, which stay as long as they hold the stream's current
+   * tracking. The call makes the store write that tracking anew, so that those runs can be freed.
    */
   async finishTrims(): Promise<void> {
     const { coordinator, trimmed } = this.#host;

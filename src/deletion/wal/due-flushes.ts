@@ -1,7 +1,8 @@
 /**
  * Flushes a slot early when retention or compaction needs its records. Both see only segments, and under
- * `wal.flushInterval: 'auto'` a slot with many streams waits minutes for its flush. The price is that one stream whose
- * records are always needed soon, such as a busy one with a short `maxAge`, makes its whole lane flush every 10 s.
+ * `wal.flushInterval: 'auto'` a slot with over 1,000 streams waits longer than the usual 10 s for its flush, up to five
+ * minutes. Only such slots are flushed early. The price is that one stream whose records are always needed soon, such
+ * as a busy one with a short `maxAge`, makes its whole lane flush every 10 s.
  *
  * Two designs were rejected. Trimming unflushed records would take a manifest entry for each stream, and a second
  * implementation of every limit. Deriving the flush interval from the shortest time limit of any stream would cause
@@ -22,9 +23,9 @@ import { frameTimestamps, readFrameHeader } from '../../record/frame-reader.ts';
 import { FLUSH_PATIENCE } from './wal-erasure.ts';
 
 /**
- * Records cause a flush only if retention or compaction will need them within this time. Frequent flushes make short
- * runs, which retention can remove whole and on time, without reading them. Records that are needed later gain nothing
- * from that, because merges will have joined their runs by then.
+ * A time limit, such as `maxAge`, causes a flush only if it makes the records due within this time. Frequent flushes
+ * make short runs, which retention can remove whole and on time, without reading them. Records that are needed later
+ * gain nothing from that, because merges will have joined their runs by then.
  */
 const SOON: number = 30 * 60_000;
 
@@ -61,7 +62,10 @@ export class DueFlushes {
     });
   }
 
-  /** Runs before `compact()`, and flushes all lanes if any has records that are due. With `force`, all are due. */
+  /**
+   * Runs before `compact()`. It flushes all lanes if one that `#waiting` returns has records that are due, and waits up
+   * to `FLUSH_PATIENCE` for that. With `force`, any records in such a lane are due.
+   */
   async catchUp(force: boolean): Promise<void> {
     const due = await Promise.all(this.#waiting().map(async (lane) => force || this.#isDue(lane)));
     if (this.task.signal.aborted || !due.includes(true)) return;

@@ -1,8 +1,8 @@
 /**
  * Decides when the WAL is flushed and erased for deletion deadlines. Flushed records stay in a slot's WAL file until
  * the slot is reused, so *erasure* overwrites them with zeros. Streams share the WAL, so the shortest deadline applies
- * to all of it. A record waits at most a quarter of that deadline for its flush, and another quarter for its erasure,
- * but each limit is at least a second.
+ * to all of it. A record's flush is requested within a quarter of that deadline, and its erasure starts within another
+ * quarter after the flush. Each of these two limits is at least a second.
  */
 import { type FlushInterval, flushIntervalFor } from '../../append/seal-rule.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -17,7 +17,10 @@ import type { LaneErasure } from '../../wal/eraser.ts';
 
 const DEADLINE_SHARE = 0.25;
 const WAIT_MIN = 1_000;
-/** Under steady ingest most slots are reused within this time, and so need no erasure. */
+/**
+ * The longest wait from a flush to its erasure, however long the deadline is. Under steady ingest most slots are reused
+ * within this time, and so need no erasure.
+ */
 const ERASURE_WAIT_MAX = 30_000;
 /** How long `catchUp` waits for a flush, which an outage or a busy producer may hold up. */
 export const FLUSH_PATIENCE = 5_000;
@@ -64,7 +67,10 @@ export class WalErasure {
    */
   #wait = Infinity;
   #isDue = false;
-  /** True until the records recovered at open are flushed. They are then erased even if no stream has a deadline. */
+  /**
+   * Set if the store opened with a deadline or with `ErasureStart.isOwed`, until the records recovered from the WAL are
+   * flushed. They are then erased even if no stream has a deadline.
+   */
   #isOwed = false;
   #stopped = false;
   /**
@@ -109,7 +115,10 @@ export class WalErasure {
     this.#eraseLater();
   }
 
-  /** In a store with a deadline, flushes and erases everything acknowledged so far. */
+  /**
+   * In a store with a deadline, flushes everything acknowledged so far, waits up to `FLUSH_PATIENCE` for that, and then
+   * erases what is flushed.
+   */
   async catchUp(): Promise<void> {
     if ((this.#wait < Infinity || this.#isOwed) && this.#host.failure() === undefined) {
       // A failed flush stops the writer, which reports it.
@@ -190,8 +199,8 @@ export class WalErasure {
 }
 
 /**
- * Whether the WAL's files may still be written. That holds after a full disk or an outage has stopped the writer. After
- * any other failure, erasure leaves the disk alone.
+ * Whether the WAL's files may still be written. That holds while the writer runs, and after a full disk or an outage
+ * has stopped it. After any other failure, erasure leaves the disk alone.
  */
 function isDiskSound(failure: MillraceError | undefined): boolean {
   const code = failure?.code;
