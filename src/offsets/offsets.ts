@@ -160,7 +160,7 @@ async function storeOffset(
  * checks whether storing this offset would move a consumer of `millrace/consume`. Rejects if another process is running
  * that consumer. Resolves with `'durable'` if the consumer exists but is not running: another process may start it at
  * any time and must then see the offset, so the offset has to be written at once. Both steps are skipped in an outage,
- * and while this process has an unwritten offset of the consumer. The list of such consumers may be up to
+ * and while this process has an unwritten offset of the consumer. The list of the consumers that exist may be up to
  * `tracking.maxInterval` old.
  */
 export function judgeMove(

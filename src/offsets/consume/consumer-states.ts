@@ -113,7 +113,10 @@ export class ConsumerStates implements ConsumerTies {
     return this.#streams().open(name, options);
   }
 
-  /** Called whenever the program opens a stream, so that a stream for dead letters that it uses is never deleted. */
+  /**
+   * Called whenever the program opens a stream, so that a stream for dead letters that it uses is not deleted along
+   * with the consumer's source.
+   */
   noteOpening<Opened extends Stream | undefined>(name: string, opening: Promise<Opened>): Promise<Opened> {
     if (!name.startsWith(DEAD_LETTER_PREFIX)) return opening;
     return opening.then((stream) => {
@@ -260,8 +263,8 @@ export class ConsumerStates implements ConsumerTies {
 
   /**
    * Deletes the stream for dead letters of a consumer whose source is gone. It does so only if the stream has the
-   * default name, which is derived from the source and the reference, and nobody has opened, written, configured or
-   * consumed it.
+   * default name, which is derived from the source and the reference, this program has not opened it, nobody has
+   * written or consumed it, and it has no retention limit or metadata.
    */
   async #deleteUnusedDeadLetters(stateName: string, sourceName: string): Promise<void> {
     const streams = this.#streams();
