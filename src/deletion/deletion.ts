@@ -3,14 +3,14 @@
  * steps. Retention trims a stream in the coordinator. Compaction rewrites objects without their dead data. An object
  * that is replaced, or has no live run left, becomes *garbage*, which is deleted after its grace period. A stream's
  * *deletion deadline* limits how long its removed records may stay on any disk, and shortens the waits between these
- * steps, including the grace period.
+ * steps, including the grace period, as far as it needs to.
  *
  * `retention/` finds and commits trims, the *collector* in `garbage/` deletes objects, and `wal/` flushes and erases
  * the WAL. `Deletion` is the schedule. It runs three background tasks, and two passes of one task never overlap:
  *
  * - `housekeeping` trims whole runs, and deletes the garbage that is due. It ends the expired *leases* of compaction
- *   jobs on their inputs, and the expired *reservations* of keys for new objects. Once an hour it *sweeps*: it deletes
- *   the temporary files and partial uploads of killed processes. One such pass is a *round*.
+ *   jobs on their inputs, and the expired *reservations* of keys for new objects. At first, and then once an hour, it
+ *   *sweeps*: it deletes the temporary files and partial uploads of killed processes. One such pass is a *round*.
  * - `expiry` trims inside runs, by age (`retention.maxAge`) and then by size (`retention.maxBytes`). It deletes the
  *   *emptied* streams: those with `retention.deleteWhenEmpty` whose records have all expired. It also *repairs* the
  *   internal streams in which `millrace/consume` keeps its state and copies of failed records: it deletes those whose
@@ -20,12 +20,13 @@
  * The order of events is:
  *
  * - After a flush commits: trim whole runs, unless the store is shared. Whenever a commit makes garbage, the collector
- *   also checks whether too much of it is waiting.
+ *   also checks whether too much of it is waiting, unless the store is shared or its user has set the grace period.
  * - On the timer: each task runs every 10 s. A short deletion deadline makes housekeeping run more often.
  * - In `compact()`: flush and erase the WAL (`Store` does that first), housekeeping, expiry, free space, move the
  *   coordinator's *journals* (its lists of the records that were lately added to feeds) to segments, compact,
  *   housekeeping again, and resize the reserve.
- * - At close: free space, trim whole runs, expiry, compact, resize the reserve, and last housekeeping.
+ * - At close: free space, trim whole runs, expiry, compact, resize the reserve, and last housekeeping. The second to
+ *   fourth steps are skipped if compaction is disabled or the writer has failed.
  *
  * Invariants: the coordinator refuses a trim of retention if the stream's epoch or config has changed since the trim
  * was computed. The coordinator forgets an object only once the object store has confirmed the deletion. Ages are
@@ -184,7 +185,7 @@ export class Deletion {
     return summary;
   }
 
-  /** Runs a round of housekeeping now. Garbage under a deletion deadline is deleted without a grace period. */
+  /** Runs a round of housekeeping now. Garbage whose grace period a deletion deadline shortens is deleted at once. */
   keepHouse(): Promise<void> {
     return this.#housekeeping.run(() => this.#round(DELETE_AT_ONCE, true));
   }

@@ -183,8 +183,8 @@ export class Collector {
   }
 
   /**
-   * Deletes up to `atOnce` objects that are due, and returns how many are gone. If `hurried` is true, garbage under a
-   * deletion deadline gets no grace period.
+   * Deletes up to `atOnce` objects that are due, and returns how many are gone. If `hurried` is true, garbage whose
+   * grace period a deletion deadline shortens is due at once.
    */
   async collect(atOnce: number, hurried: boolean): Promise<number> {
     if (this.#restriction?.doubt !== undefined) await this.#restriction.review();
