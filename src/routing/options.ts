@@ -1,5 +1,5 @@
 /** The options of `store.appendLines` and `store.destination`. */
-import { invalid, shown, whole } from '../errors/argument-checks.ts';
+import { invalid, isPlainObject, shown, whole } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { quote } from '../errors/quote.ts';
 import { NEW_STREAMS_DEFAULT, STREAM_NAME_BYTES_MAX, STREAMS_MAX } from '../limits/limits.ts';
@@ -44,14 +44,44 @@ export interface Routing {
   readonly maxNewStreams: number;
 }
 
-const ROUTING_NAMES: readonly string[] = ['prefix', 'streamField', 'ifNew', 'oddStream', ...LINE_FIELDS];
+const ROUTING_NAMES: readonly (keyof LineRouting)[] = ['prefix', 'streamField', 'ifNew', 'oddStream', ...LINE_FIELDS];
 const CALL_NAMES: ReadonlySet<string> = new Set([...ROUTING_NAMES, 'maxNewStreams', 'signal']);
 const DESTINATION_NAMES: ReadonlySet<string> = new Set(ROUTING_NAMES);
 
-export function callRouting(options: AppendLinesOptions, maxRecordBytes: number): Routing {
-  checkOptionNames(options, CALL_NAMES, 'store.appendLines');
-  const maxNewStreams = whole('maxNewStreams', options.maxNewStreams, NEW_STREAMS_DEFAULT, 0, STREAMS_MAX);
-  return routingOf(options, maxRecordBytes, maxNewStreams);
+/** Remembers the last options of `store.appendLines`, because checking `ifNew` costs as much as twenty lines. */
+export class CallOptions {
+  #last: { readonly options: unknown; readonly routing: Routing } | undefined;
+
+  routingOf(given: AppendLinesOptions, maxRecordBytes: number): Routing {
+    checkOptionNames(given, CALL_NAMES, 'store.appendLines');
+    const options = ROUTING_NAMES.map((name) => given[name]);
+    const maxNewStreams = whole('maxNewStreams', given.maxNewStreams, NEW_STREAMS_DEFAULT, 0, STREAMS_MAX);
+    const last = this.#last;
+    if (last?.routing.maxNewStreams === maxNewStreams && isSame(options, last.options)) return last.routing;
+    const routing = routingOf(given, maxRecordBytes, maxNewStreams);
+    this.#last = { options: snapshotOf(options), routing };
+    return routing;
+  }
+}
+
+/** Copies arrays and plain objects. Any other object could change unseen, so it becomes a value that equals none. */
+function snapshotOf(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(snapshotOf);
+  return isPlainObject(value) ? new Map(Object.entries(value).map(([name, field]) => [name, snapshotOf(field)])) : NaN;
+}
+
+function isSame(value: unknown, snapshot: unknown): boolean {
+  if (typeof value !== 'object' || typeof snapshot !== 'object' || snapshot === null) return value === snapshot;
+  if (Array.isArray(snapshot))
+    return Array.isArray(value) && value.length === snapshot.length && snapshot.every((each, at) => isSame(value[at], each));
+  if (!isPlainObject(value)) return false;
+  const fields = snapshot as ReadonlyMap<string, unknown>;
+  const names = Object.keys(value);
+  return (
+    names.length === fields.size &&
+    names.every((name) => fields.has(name) && isSame((value as Record<string, unknown>)[name], fields.get(name)))
+  );
 }
 
 /** A destination has no limit on new streams, because only timing decides which of its lines share a call. */

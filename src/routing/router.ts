@@ -33,7 +33,7 @@ import { warn } from '../errors/warnings.ts';
 import type { ValueInput } from '../record/record-input.ts';
 import { snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamContext } from '../stream/context.ts';
-import { type AppendLinesOptions, callRouting, type Routing } from './options.ts';
+import { type AppendLinesOptions, CallOptions, type Routing } from './options.ts';
 import { PartOpener, type RoutedStreams } from './part-opener.ts';
 import { type AppendedLines, type OpenStream, type Part, RoutedCall } from './routed-call.ts';
 
@@ -53,6 +53,7 @@ export class LineRouter {
   readonly context: StreamContext;
   readonly buffers: Set<LineBuffer> = new Set();
   readonly #opener: PartOpener;
+  readonly #options = new CallOptions();
   /** In the order in which they were made. */
   readonly #calls = new Map<RoutedCall, Unfinished>();
   /** By name, the last part that awaits its commit. */
@@ -76,7 +77,7 @@ export class LineRouter {
 
   /** `store.appendLines`, which may throw. */
   appendLines(chunk: NonNullable<ValueInput>, options: AppendLinesOptions): Promise<AppendedLines> {
-    const routing = callRouting(options, this.context.writer().maxRecordBytes);
+    const routing = this.#options.routingOf(options, this.context.writer().maxRecordBytes);
     const { signal } = options;
     checkSignal(signal);
     throwIfAborted(signal);

@@ -1,8 +1,11 @@
 /** Stages the lines of an `appendLines` that has a publisher, or whose keys, timestamps or streams are fields. */
 import { piecesOf } from '../append/line-group.ts';
 import type { StagedRecords } from '../append/staged-records.ts';
+import { writeText } from '../base/write-text.ts';
 import { invalid, shown } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
+import { KIB } from '../limits/limits.ts';
+import { TEXT_BYTES_PER_UNIT } from '../record/record-input.ts';
 import { DATE_ORDERS } from '../units/calendar-day.ts';
 import { TIMESTAMP_UNITS } from './event-time.ts';
 import { PARAMETER_NAMES } from './input-forms.ts';
@@ -35,6 +38,12 @@ interface Readers {
 /** By their settings. They last from call to call, because making them costs more than reading a few lines. */
 const recent = new Map<string, Readers>();
 const RECENT_MAX = 256;
+/** The settings that were used last. A caller that keeps its settings is spared making their name. */
+let last: { readonly settings: LineSettings; readonly readers: Readers } | undefined;
+
+/** Usual text is encoded here, because a buffer for each call makes the collector run through the whole heap often. */
+let encoded: Buffer | undefined;
+const ENCODED_BYTES: number = 384 * KIB;
 
 /** Reads each option once. `undefined` if no field is named. */
 export function checkedFields({
@@ -85,7 +94,7 @@ export function stageFieldLines(
   const { reader, kernel } = readersOf(settings);
   const { naming } = settings;
   let first = 1;
-  for (const lines of piecesOf(chunk)) {
+  for (const lines of piecesOf(bytesIfShort(chunk))) {
     for (let index = 0; index < lines.length;) {
       const { sureEnd, unsureEnd, length } = kernel?.stage(lines, index, records) ?? unsure(index, lines.length);
       if (streams !== undefined) kernel?.noteStreams(length, naming?.prefix ?? '', streams);
@@ -121,6 +130,13 @@ export function stageOddLine(
   }
 }
 
+/** The bytes are valid until the next call. */
+function bytesIfShort(chunk: Uint8Array | string): Uint8Array | string {
+  if (typeof chunk !== 'string' || chunk.length * TEXT_BYTES_PER_UNIT > ENCODED_BYTES) return chunk;
+  encoded ??= Buffer.allocUnsafeSlow(ENCODED_BYTES);
+  return encoded.subarray(0, writeText(encoded, 0, chunk));
+}
+
 /** Returns `null` for a line that the reader refuses. */
 function unlessRefused(reader: LineReader, line: Buffer): LineRecord | undefined | null {
   try {
@@ -132,6 +148,7 @@ function unlessRefused(reader: LineReader, line: Buffer): LineRecord | undefined
 }
 
 function readersOf(settings: LineSettings): Readers {
+  if (last?.settings === settings) return last.readers;
   const name = JSON.stringify(settings);
   let readers = recent.get(name);
   if (readers === undefined) {
@@ -140,5 +157,6 @@ function readersOf(settings: LineSettings): Readers {
     if (recent.size === RECENT_MAX) recent.clear();
     recent.set(name, readers);
   }
+  last = { settings, readers };
   return readers;
 }
