@@ -271,6 +271,6 @@ function place(lane: Lane, call: RoutedCall): Promise<unknown> {
     const placed = lane.placeMany(part.open as OpenStream, part, undefined, undefined, call.signal);
     if (typeof placed !== 'number') (queued ??= []).push(placed);
   }
-  const durable = lane.barrier();
+  const durable = lane.endPlacing();
   return queued === undefined ? durable : Promise.all([...queued, durable]);
 }
