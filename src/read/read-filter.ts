@@ -56,8 +56,9 @@ export function checkFilter(options: FilterOptions): void {
 }
 
 export class ReadFilter {
-  readonly since: number;
-  readonly until: number;
+  /** A search narrows these bounds while it runs, as it learns which times it can still use. */
+  since: number;
+  until: number;
   /**
    * If the read starts at a time, this is that time until the cursor has found the first record at or after it, and
    * otherwise `Infinity`. That record need not match the filter, so no run or chunk that reaches this time may be
@@ -77,7 +78,8 @@ export class ReadFilter {
   readonly requiredStrings: readonly (readonly string[])[];
   readonly #content: ContentFilter | undefined;
 
-  private constructor(options: FilterOptions) {
+  /** Without any option it passes every record. Throws as `of` does. */
+  constructor(options: FilterOptions) {
     const { since, until, key } = options;
     this.since = since === undefined ? -Infinity : boundOf(since, 'since');
     this.until = until === undefined ? Infinity : boundOf(until, 'until');

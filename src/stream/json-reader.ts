@@ -1,4 +1,4 @@
-/** Parses what a stream or a feed reads, and applies `onInvalid`. */
+/** Parses what a stream, a feed or a search reads, and applies `onInvalid`. */
 import { isUtf8 } from 'node:buffer';
 import { throwIfAborted } from '../errors/aborted.ts';
 import { invalid } from '../errors/argument-checks.ts';
@@ -174,12 +174,13 @@ function invalidRecord(
   problem: string,
   options?: ErrorOptions,
 ): MillraceError {
-  const [place, source, details] =
-    stream === undefined || position === undefined
-      ? [`offset ${offset}`, 'stream', { offset }]
-      : [`position ${position} (offset ${offset} of ${stream})`, 'feed', { offset, stream, position }];
+  const inStream = stream === undefined ? `offset ${offset}` : `offset ${offset} of ${stream}`;
+  const place = position === undefined ? inStream : `position ${position} (${inStream})`;
+  const source = position === undefined ? 'stream' : 'feed';
+  const isSearched = stream !== undefined && position === undefined;
   const message =
     `the record at ${place} ${problem}: read it with ${source}.read(), ` +
-    "or pass over it with read({ onInvalid: 'skip' })";
+    `or pass over it with ${isSearched ? 'json' : 'read'}({ onInvalid: 'skip' })`;
+  const details = { offset, ...(stream !== undefined && { stream }), ...(position !== undefined && { position }) };
   return new MillraceError('ERR_MILLRACE_INVALID_ARGUMENT', message, { details, ...options });
 }

@@ -12,7 +12,7 @@ const RANKS: readonly (readonly string[])[] = [
   ['flush', 'compaction', 'backup/target'],
   ...['append', 'text', 'read'].map((name) => [name]),
   ...['tracking', 'publishers', 'stream'].map((name) => [name]),
-  ['feeds', 'read-only'],
+  ['feeds', 'read-only', 'search'],
   ['offsets'],
   ['deletion'],
   ...['directory', 'threads', 'config', 'ownership', 'maintenance', 'producers'].map((name) => [`store/${name}`]),

@@ -22,7 +22,7 @@ import type { Timers } from '../../base/timers.ts';
 import { warn } from '../../errors/warnings.ts';
 import { GIB, KIB } from '../../limits/limits.ts';
 import type { ByteRange, ChunkSpan } from '../../read/plan.ts';
-import { SpillFile } from './spill-file.ts';
+import { SpillFile } from '../../read/spill-file.ts';
 import { type RecordTaker, type Rows, TOO_LONG, visitRows } from './spill-rows.ts';
 
 /** The cache in front of the object store fetches aligned ranges of this size, so the spill's blocks match them. */
@@ -203,7 +203,7 @@ export class Spill {
 
   #begin(): Content {
     const source = this.#source;
-    const file = new SpillFile(source, source.clock, (error) => this.#fail(error));
+    const file = new SpillFile(source, 'feed', source.clock, (error) => this.#fail(error));
     const look = (): void => {
       if (++this.#idleLooks > IDLE_LOOKS || source.freeBytes(source.directory) < file.size) this.drop();
     };
