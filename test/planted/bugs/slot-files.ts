@@ -101,9 +101,9 @@ export const SLOT_FILE_BUGS: readonly PlantedBug[] = [
   {
     name: 'growth counted before its zeros are durable',
     file: GROWING,
-    source: `the journal has not failed.
-      this.file.syncSync();`,
-    replacement: `the journal has not failed.`,
+    source: `this.file.syncSync();
+      writeSlotHeader(`,
+    replacement: `writeSlotHeader(`,
     breaks: 'a power loss never leaves a file that looks truncated',
     caughtBy: test('wal/growing-file', 'at any step of growth loses nothing: direct false, never'),
   },
