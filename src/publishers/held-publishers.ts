@@ -37,11 +37,10 @@ export class HeldPublishers implements PublisherReferences {
     return this.#state.publishers.get(reference);
   }
 
-  published(reference: string, publishingId: number, offset: number): void {
+  published(reference: string, publishingId: number, offset: number, records: number = 1): void {
     const next = (this.publisher(reference)?.publishingId ?? -1) + 1;
-    if (publishingId > next) {
-      addGap(this.gaps.getOrInsert(reference, []), [next, publishingId - 1]);
-    }
+    const first = publishingId - records + 1;
+    if (first > next) addGap(this.gaps.getOrInsert(reference, []), [next, first - 1]);
     this.#remember(reference, publishingId, offset);
   }
 

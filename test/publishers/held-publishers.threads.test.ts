@@ -49,3 +49,11 @@ test('after an answer that failed, it is asked for again', async () => {
   assert.equal(asked, 2);
   assert.equal(held.publisher('p')?.publishingId, 7);
 });
+
+test('the ids of records that are appended together do not count as skipped', () => {
+  const held = new HeldPublishers(() => Promise.resolve(undefined));
+  held.published('p', 9, 9, 10);
+  assert.equal(held.gaps.get('p'), undefined);
+  held.published('p', 19, 14, 5);
+  assert.deepEqual(held.gaps.get('p'), [[10, 14]]);
+});
