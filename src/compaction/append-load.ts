@@ -5,8 +5,8 @@ import { MIB } from '../limits/limits.ts';
 import type { RunSummary } from '../record/run.ts';
 
 /**
- * The load counts as high when appends exceed this rate times the number of cores, leaving out one core. Packing data
- * at this rate takes about an eighth of a core.
+ * The load counts as high when appends exceed this rate times the number of cores, leaving out one core if there are
+ * several. Packing data at this rate takes about an eighth of a core.
  */
 const CORE_BYTES_PER_SECOND: number = 8 * MIB;
 /** Each record counts as this many bytes more than its size, because tiny records take CPU time too. */

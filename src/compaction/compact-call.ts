@@ -14,7 +14,7 @@ export interface CompactRequest {
   readonly stream?: string;
   /**
    * Whether to merge and rewrite objects at once, without waiting until they are old enough or hold enough dead or
-   * replaced records. Default false.
+   * replaced records. A stream's `keyCompaction.minLag` still applies. Default false.
    */
   readonly force?: boolean;
   /** Ends the work between two steps or rounds of jobs, with `ERR_MILLRACE_ABORTED`. What was committed stays. */
@@ -33,7 +33,10 @@ export interface CompactSummary {
   readBytes: number;
   /** Bytes written. */
   writtenBytes: number;
-  /** User records that are in no output, because they were trimmed or a later record of their key replaces them. */
+  /**
+   * Records that the jobs did not copy, such as trimmed records, expired tombstones and those that a later record of
+   * their key replaces.
+   */
   recordsDropped: number;
   /** Why objects that were due for deletion are still there; absent if none are. They are tried again later. */
   deletionError?: MillraceError;
@@ -66,7 +69,7 @@ export function newSummary(): CompactSummary {
 }
 
 export function addRound(summary: CompactSummary, { reports }: Pick<Round, 'reports'>): void {
-  // Several steps can read the same object, which counts only once.
+  // Several steps can read the same object, which counts only once in a round.
   summary.inputs += new Set(reports.flatMap(({ plan }) => plan.inputKeys)).size;
   for (const { outputs, result } of reports) {
     summary.jobs += 1;

@@ -7,14 +7,14 @@ import type { Survey } from './view/survey.ts';
 export interface CompactionCounters extends JobCounters, TaskStats {}
 
 export interface JobCounters {
-  /** Jobs committed, by kind. */
+  /** Jobs committed, by kind. Here and below, each step of a large job counts as one job. */
   readonly jobs: Record<JobKind, number>;
   /** The numbers of objects that jobs have read, and of objects that they have written. */
   inputs: number;
   outputs: number;
   readBytes: number;
   writtenBytes: number;
-  /** Records that jobs have left out, because they were replaced by key, trimmed or truncated. */
+  /** Records that jobs did not copy, such as replaced, trimmed or truncated records and expired tombstones. */
   recordsDropped: number;
   /** The numbers of chunks that were copied unchanged, and of chunks that were newly built. */
   chunksPassed: number;

@@ -1,6 +1,6 @@
 /**
  * Warns of a keyed stream that has a `minLag` and a record with a timestamp in the future. Key compaction stops before
- * the first record that is not ripe, so that record *holds up* the compaction of all later ones.
+ * the first run with a record that is not ripe, so that record *holds up* the compaction of all later ones.
  */
 import { inSlices, type Sliced } from '../base/slices.ts';
 import type { StreamCoordinator } from '../coordinator/coordinator.ts';
@@ -14,14 +14,14 @@ import type { CompactionView } from './view/view.ts';
 const LEAD_MAX = 3_600_000;
 const PART_WORK = 0.5;
 
-/** By stream id, how far the stream's latest timestamp lies in the future. */
+/** By stream id, how far the stream's latest timestamp in an object lay in the future when that object was searched. */
 type Leads = Map<number, number>;
 
 export class HoldUps {
   readonly #coordinator: StreamCoordinator;
   /**
    * The leads that were found in each object, so that it is searched only once. They are stored under the object's
-   * `keyedParts`, which is the same instance in every view until the parts change.
+   * `keyedParts`, which is the same instance in every view until the object's runs are read again.
    */
   readonly #known = new WeakMap<StreamParts, Leads>();
   #warned = new Set<number>();

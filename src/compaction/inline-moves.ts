@@ -1,7 +1,7 @@
 /**
- * Merges inline objects into objects in the object store. There are thousands of them, and each stays for only seconds,
- * so they bypass the planners and are merged in the order of their commits. Planners treat the outputs like flushed
- * objects.
+ * Merges inline objects into objects in the object store. There can be thousands of them, and each normally stays for
+ * only seconds, so they bypass the planners and are merged in the order of their commits. Planners treat the outputs
+ * like flushed objects.
  */
 import type { InlineEntry, ObjectCoordinator } from '../coordinator/coordinator.ts';
 import type { InlineTotals } from '../coordinator/inline-objects.ts';
@@ -45,7 +45,7 @@ export async function moveInline(coordinator: ObjectCoordinator, request: MoveRe
     } catch (error) {
       errors.push(codedError(error));
       const others = inputKeys.filter((key) => key !== culpritOf(error));
-      // If the error names none of the inputs, its cause would make all further merges fail too.
+      // If the error names none of the inputs, its cause would probably make all further merges fail too.
       if (others.length === inputKeys.length) break;
       if (others.length > 0) groups.push(others);
     }

@@ -38,8 +38,9 @@ export class Reclaimer {
   }
 
   /**
-   * Runs the first job that fits into the reserve and frees more than it writes. If the space for that job cannot be
-   * borrowed, it tries again with smaller jobs.
+   * Runs the first job that fits into the reserve plus the free space, and frees more than it writes. It skips jobs for
+   * which waiting garbage will make room (see `Room.awaitedBytes`). If the space for that job cannot be borrowed, it
+   * tries again with smaller jobs.
    */
   async once(reclaiming: Reclaiming, refusedBytes: number = Infinity): Promise<Round> {
     const { room, signal, streamId } = reclaiming;
@@ -87,7 +88,10 @@ export class Reclaimer {
   }
 }
 
-/** Names a job. The name changes when records of its inputs die, so that the job is then measured again. */
+/**
+ * Names a job. The name changes when an input loses a keyed stream, or so many records that a copy of it would be
+ * smaller, so that the job is then measured again.
+ */
 function nameOf({ kind }: JobPlan, inputs: readonly ObjectFacts[]): string {
   return [kind, ...inputs.map(({ key, cleanBytes, keyedParts }) => `${key} ${cleanBytes} ${keyedParts.length}`)].join();
 }

@@ -1,10 +1,11 @@
 /**
  * Watches for flushes that add runs faster than merges remove them. The store's runs are counted whenever flushes have
  * added as many as one step can take. If they exceed the bound, a round starts early. Beyond twice the bound, the flush
- * waits until merges have removed as many runs as were flushed since the previous count, but no longer than the option
- * `maxFlushDelay` allows.
+ * waits until merges have removed as many runs as were flushed since the previous count, but only while rounds keep
+ * running, and no longer than the option `maxFlushDelay` allows. It does not wait if the user's options hold merges
+ * back.
  *
- * That option is 0 by default. While a flush waits, the ring fills up and appends have to queue, and they fail once
+ * `maxFlushDelay` is 0 by default. While a flush waits, the ring fills up and appends have to queue, and they fail once
  * that queue is full. So waiting can turn slow merges into failed appends.
  */
 import type { Coordinator } from '../coordinator/coordinator.ts';

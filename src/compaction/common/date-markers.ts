@@ -1,5 +1,5 @@
 /**
- * Keeps track of the age of records whose timestamps do not tell it, because they lie in the future or are *early*,
+ * Keeps track of the age of records whose timestamps do not tell it, because they lie far in the future or are *early*,
  * which means before 1973. Retention by `maxAge` needs that age.
  *
  * The commit time of a segment proves how long its records have been stored, but a rewrite gives them a new commit
@@ -86,7 +86,7 @@ export class DateMarkers {
     this.#coordinator = coordinator;
   }
 
-  /** Returns the commit time of an object, or `Infinity` if the object has been replaced meanwhile. */
+  /** Returns the commit time of an object, or `Infinity` if the coordinator no longer lists it. */
   committedAt(objectKey: string): Promise<number> {
     const time =
       this.#commits.get(objectKey) ??
@@ -117,7 +117,8 @@ export class DateMarkers {
     const last = runs.reduce((latest, run) => (run.endOffset > latest.endOffset ? run : latest));
     const { streamId } = last;
     const { epoch, runs: current } = await this.#coordinator.findRuns(streamId, last.endOffset - 1, ONE_RUN);
-    // The stream was truncated after the job leased the run, so these offsets may now belong to newer records.
+    // The run was removed after the job leased it. If a truncation did that, its offsets may now belong to newer
+    // records.
     if (current[0]?.objectKey !== last.objectKey) return;
     const markers: DateMarker[] = [];
     for (const { objectKey, endOffset } of runs) {
@@ -128,9 +129,10 @@ export class DateMarkers {
   }
 
   /**
-   * Adds a marker which says that all records of the stream were stored by now, unless a marker already covers those
-   * below `endOffset`. Retention calls this for records whose age only a commit time tells. That time lies in the
-   * future if the clock was ahead at the commit, and would then keep the records from expiring.
+   * Adds a marker which says that all records of the stream were stored by now, unless a marker whose time is not far
+   * in the future already covers those below `endOffset`. Retention calls this for records whose age only a commit time
+   * tells. That time lies in the future if the clock was ahead at the commit, and would then keep the records from
+   * expiring.
    */
   async ensure(stream: DatedStream, epoch: number, endOffset: number, clock: Clock): Promise<void> {
     if (storedEnd(await this.read(stream.streamId), epoch, clock.now() + FUTURE_MAX) >= endOffset) return;

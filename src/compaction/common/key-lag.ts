@@ -13,7 +13,7 @@ import type { CompactionSettings } from './settings.ts';
 
 /**
  * Returns the run with `lastTimestamp` set to the time from which its `minLag` counts. If the run has timestamps from
- * before 1973, which tell no age, that is the commit time of its segment.
+ * before 1973, which tell no age, that is the commit time of its segment, unless its last timestamp is later.
  */
 export function datedRun(run: FoundRun, committedAt: number): FoundRun {
   const isLater = isEarly(run.firstTimestamp, committedAt) && committedAt > run.lastTimestamp;
@@ -38,8 +38,8 @@ export function trustedTime(now: number, settings: Pick<CompactionSettings, 'tom
  * never ripen.
  *
  * A joined run ripens with its youngest record, so its oldest may wait one period longer than `minLag`. The period is
- * therefore at most `maxLag - minLag`, if possible. But each period leaves a separate run, and needs its own key
- * compaction of the stream, so it is at least a sixteenth of `minLag`.
+ * therefore half of `minLag`, or `maxLag - minLag` if that is less. But each period leaves a separate run, and needs
+ * its own key compaction of the stream, so it is at least a sixteenth of `minLag`.
  */
 export function periodOf({ minLag = 0, maxLag = Infinity }: KeyCompaction = {}): number {
   return Math.max(minLag / 16, Math.min(minLag / 2, maxLag - minLag));

@@ -20,13 +20,13 @@ export type Needs = Readonly<{
   /** If false, the disk is full, so key compaction must not use a temporary file for keys that exceed its memory. */
   spills?: boolean;
   /**
-   * No uncompacted record precedes the job's compacted inputs. So no older record of their keys exists outside the job,
-   * which may drop their expired tombstones.
+   * No uncompacted record of the same stream precedes the records in the job's compacted inputs. So no older record of
+   * their keys exists outside the job, which may drop their expired tombstones.
    */
   compacted?: boolean;
   /**
-   * Most of what the job copies are keyed streams without new records. It puts them into outputs of their own, so that
-   * the next job need not copy them.
+   * Most of the keyed data that the job copies belongs to streams that are not due. It puts the streams without new
+   * records into outputs of their own, so that the next job need not copy them.
    */
   separatesIdle?: boolean;
   /**

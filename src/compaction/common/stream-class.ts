@@ -1,7 +1,7 @@
 /**
- * Sorts streams into classes, of which each gets its own outputs. Data that expires together should share objects,
- * which can then be deleted whole. Streams that are rewritten for reasons of their own, such as a deletion deadline or
- * key compaction, should not share objects with streams that would be copied needlessly.
+ * Sorts streams into classes, of which each normally gets its own outputs. Data that expires together should share
+ * objects, which can then be deleted whole. Streams that are rewritten for reasons of their own, such as a deletion
+ * deadline or key compaction, should not share objects with streams that would be copied needlessly.
  */
 import { KIB, MIB } from '../../limits/limits.ts';
 import type { KeyCompaction } from '../../record/key-compaction.ts';
@@ -55,9 +55,9 @@ const LARGE_KEYED_BYTES: number = 8 * MIB;
 
 /**
  * Divides a class of keyed streams by size. A job rewrites whole objects, and small streams are due far more often than
- * large ones, which would be copied along each time. `apart` separates a stream further. It is `idle` if the stream has
- * no new records, and is copied only because others are due. It is `busy` if the stream is compacted so often that it
- * should not share objects with the others.
+ * large ones, which would be copied along each time. `apart` gives a stream a separate class, unless the stream is
+ * large enough for objects of its own. `apart` is `idle` if the stream has no new records, and is copied only because
+ * others are due. It is `busy` if the stream is compacted so often that it should not share objects with the others.
  *
  * Rejected designs:
  * - With an object for every keyed stream, 100,000 tiny streams would need 100,000 objects.
@@ -83,7 +83,7 @@ export function compactedClass(className: string): string {
 
 /**
  * Returns the class for large runs in a merge that lowers the number of runs. They get their own outputs, so that the
- * next such merge need not copy them again.
+ * next such merge need not copy them again. All expiring data shares one such class, whatever its bucket.
  */
 export function largeClass(className: string): string {
   return `large:${bucketOf(className) === undefined ? className : EXPIRING}`;

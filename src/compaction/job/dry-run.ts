@@ -9,8 +9,8 @@ import type { CompactionRunner } from '../rewrite/rewrite-job.ts';
 import type { SteppedJob } from './stepped-job.ts';
 
 /**
- * Returns the bytes that the job's outputs and commits would take, or `undefined` if its inputs are leased or gone. It
- * rejects with any error that the real job would meet.
+ * Returns the bytes of the job's outputs plus an estimate for its commits, or `undefined` if its inputs are leased or
+ * gone. It rejects if a step fails, as when an input is corrupt.
  */
 export async function dryRun(
   job: SteppedJob,

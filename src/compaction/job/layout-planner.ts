@@ -113,9 +113,9 @@ function* parentsByStream(
 
 /**
  * Holds back the stream's first unripe run, and all uncompacted runs after it, from key compaction. Time is divided
- * into spans of equal length, and each such run gets as its `period` the end of the span of its newest timestamp. Only
- * runs of one period are joined. Otherwise merges could keep adding young records to a run, which would never become
- * ripe.
+ * into spans of equal length, and each such run gets as its `period` the end of the span of its newest timestamp, or
+ * the previous run's `period` if that is later. Only runs of one period are joined. Otherwise merges could keep adding
+ * young records to a run, which would never become ripe.
  */
 function holdBack(
   job: Job,
@@ -155,8 +155,9 @@ function classify(
   const cleanBytes = parents.reduce((sum, parent) => sum + (isCompacted(parent) ? parent.run.byteLength : 0), 0);
   const isDue = cleanBytes > 0 && bytes - cleanBytes >= bytes * settings.dirtyRatio;
   // Planners may put off the key compaction of a stream if it would copy too much of the other streams in the same
-  // objects. They never do so for a stream with `retention.maxBytes`. So such a stream goes into the class `busy`, and
-  // its next key compaction does not copy the others.
+  // objects. They never do so for a stream with `retention.maxBytes`. So if such a stream was compacted before and its
+  // new records have reached `dirtyRatio`, it goes into the class `busy`, and its next key compaction does not copy the
+  // others.
   const isBusy = isDue && job.kind === 'keyCompaction' && config.retention.maxBytes !== undefined;
   const apart = separatesIdle && cleanBytes === bytes ? 'idle' : isBusy ? 'busy' : undefined;
   const ownClass = config.cleanup === 'compact' ? keyedClass(byRules, streamId, bytes, apart) : byRules;
@@ -169,8 +170,8 @@ function classify(
   const keyed = config.cleanup === 'compact' && fits;
   const compacts = keyed && job.kind === 'keyCompaction';
   // A tombstone in a compacted object expires a set time after that object's commit, but the output gets a new commit
-  // time. So every kind of job must write the old time into the tombstones' frames, and drop the tombstones that have
-  // expired.
+  // time. So every kind of job must write the old time into the tombstones' frames, and drop the expired tombstones
+  // where that is safe.
   const dates = keyed && parents.some(keepsTombstones);
   // `maxLag` makes key compaction due once the stream's oldest new record is that old. New runs become compacted only
   // in a job that has all runs from the log start up to them. Any other job could drop the oldest new record as
@@ -190,8 +191,8 @@ function classify(
     parent.className = isCompacted(parent) || complete ? compactedClass(className) : className;
     if (takesPart || (dates && isCompacted(parent))) parent.keys = complete ? 'complete' : 'latest';
   }
-  // If all parents are packed, the output stays packed even in a job that does not pack, because packed chunks are
-  // mostly copied as they are, which costs almost nothing.
+  // If all parents of a zstd stream are packed, its output stays packed even in a job that does not pack, because
+  // packed chunks are mostly copied as they are, which costs almost nothing.
   const packs = needsOf(job).packs === true || parents.every(({ isPacked }) => isPacked);
   const compression = packs && config.compression === 'zstd' ? 'zstd' : unpackedForm({ name, config });
   return { streamId, compression, isHidden: isHiddenName(name), firstOffset, parents };
@@ -280,8 +281,8 @@ function layOutRun(
 function generationOf(job: Job, parent: PlacedParent): Generation {
   const { run, keys, keyState, isPacked } = parent;
   if (isInlineKey(run.objectKey)) return { merges: 0, keyState: 'uncompacted', isPacked };
-  // Planners rewrite a compacted object that is marked as holding tombstones, to drop the expired ones. Such a job
-  // clears the mark even if the stream is no longer keyed, and so keeps its tombstones. Otherwise the planners would
+  // Planners rewrite a compacted object that is marked as holding tombstones, to drop the expired ones. A stream that
+  // is no longer keyed keeps its tombstones, but such a job clears the mark all the same. Otherwise the planners would
   // rewrite the output again and again.
   const isExpiry = needsOf(job).compacted === true && job.inputs.length === 1 && isCompacted(parent);
   if (job.kind === 'keyCompaction' && (keys === 'complete' || isExpiry))

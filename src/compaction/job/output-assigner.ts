@@ -1,4 +1,6 @@
-/** Assigns the input runs of a job to outputs. Each class gets outputs of its own, of about equal size. Pure. */
+/**
+ * Assigns the input runs of a job to outputs. Each class normally gets outputs of its own, of about equal size. Pure.
+ */
 import { required } from '../../base/assert.ts';
 import type { PlacedParent, StreamParents } from '../rewrite/layout.ts';
 import type { CompactionSettings } from '../common/settings.ts';

@@ -1,6 +1,7 @@
 /**
  * Keeps the inputs of failed jobs away from the planners for a while, so that one corrupt object does not block all
- * other work. This *rest* gets longer with each failure.
+ * other work. This *rest* gets longer with each failure. If the error names one input, only that one rests. A call of
+ * `compact` ignores rests.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { JobPlan } from '../../coordinator/job.ts';

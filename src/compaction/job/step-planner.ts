@@ -25,7 +25,8 @@ export interface StepLimits extends JobLimits {
   readonly maxBytes: number;
   /**
    * The limit on the bytes of the inputs that are partly copied at any one time. Their data takes disk space twice,
-   * because an input is deleted only after its last step. Default unlimited.
+   * because an input is deleted only after its last step. `DEPTH_MIN` inputs may exceed it, and key compaction ignores
+   * it. Default unlimited.
    */
   readonly doubledBytes?: number;
 }
@@ -136,8 +137,9 @@ export function* splitIntoSteps(plan: JobPlan, inputs: readonly InputRuns[], lim
       if (add(entries, limits)) continue;
       entries.sort((left, right) => firstOffsetOf(left) - firstOffsetOf(right));
       for (let index = 0; index < entries.length; index += 1) {
-        // Two inputs whose runs of this stream alternate must share a step. Only consecutive runs in one step can be
-        // joined, so the job would otherwise leave as many runs as before, and the planners would choose it again.
+        // Two inputs whose runs of this stream alternate share a step if their bytes fit, even beyond the limit on
+        // runs. Only consecutive runs in one step can be joined, so the job would otherwise leave as many runs as
+        // before, and the planners would choose it again.
         const pair = entries.slice(index, index + 2);
         if (alternate(pair) && (add(pair, ofOneStream) || add(pair, { ...ofOneStream, stepRuns: Infinity })))
           index += 1;
@@ -162,8 +164,8 @@ function firstOffsetOf({ source, from }: StreamEntries<InputRuns>): number {
 /**
  * Divides the inputs, in order, into groups that are merged one after another. An input *spans* the streams from its
  * lowest stream id to its highest. Within a group, the inputs that span any one stream number at most `streamInputs`,
- * and hold at most `doubledBytes`. Otherwise each step would read a few runs from each of thousands of objects, and
- * none of those could be deleted before the job ends.
+ * and hold at most `doubledBytes` if there are more than `DEPTH_MIN`. Otherwise each step would read a few runs from
+ * each of thousands of objects, and none of those could be deleted before the job ends.
  */
 function* layersOf(all: readonly InputRuns[], limits: StepLimits): Sliced<InputRuns[][]> {
   const { streamInputs, doubledBytes = Infinity } = limits;

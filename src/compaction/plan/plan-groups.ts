@@ -29,15 +29,14 @@ export interface Plan extends JobPlan {
 export interface PlanRequest {
   readonly view: CompactionView;
   readonly settings: CompactionSettings;
-  /**
-   * Whether every job that would improve something is due, however young its inputs are and however little it frees.
-   */
+  /** Whether jobs are forced, so that they wait neither for their inputs to grow old nor for `dirtyRatio`. */
   readonly force?: boolean;
   /** If set, only objects that hold this stream are planned. */
   readonly streamId?: number | undefined;
   /**
    * The coordinator's time at which `compact` was called, if the round is for such a call. The call leaves out later
-   * flushes and does not force rewrites of its own outputs, or it might never end.
+   * flushes and does not force rewrites of its own outputs, or it might never end. The rounds at close set it too, to
+   * the time of the first of them.
    */
   readonly requestedAt?: number | undefined;
   /**
@@ -77,7 +76,7 @@ export interface PlanRequest {
   readonly freeBytes?: number;
   /** By object key, the kind of the unfinished job that still needs the object. */
   readonly busy?: ReadonlyMap<string, JobPlan['kind']>;
-  /** The ids of the keyed streams that exceed their `retention.maxBytes` because of replaced values. */
+  /** The ids of the keyed streams without a `minLag` that need key compaction to meet `retention.maxBytes`. */
   readonly overfull?: ReadonlySet<number>;
   /** Remembers that earlier rounds found no key compaction due. It saves work, and changes no plan. */
   readonly quietKeys?: { readonly dirt: QuietKeys; readonly deadlines: QuietKeys } | undefined;

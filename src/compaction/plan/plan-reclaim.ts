@@ -8,7 +8,10 @@ import type { PlanRequest } from './plan-groups.ts';
 import { planKeyCompaction } from './plan-keys.ts';
 import type { ObjectFacts } from '../view/view.ts';
 
-/** The bytes that a step adds to the manifest: for each output run, for each input run, and once for the step. */
+/**
+ * Estimates of the bytes that a step adds to the manifest: for each output run, for each input run, and once for the
+ * step.
+ */
 export const LOGGED_BYTES: Readonly<Record<'output' | 'input' | 'step', number>> = {
   output: 56,
   input: 10,
@@ -16,8 +19,8 @@ export const LOGGED_BYTES: Readonly<Record<'output' | 'input' | 'step', number>>
 };
 
 /**
- * Plans the rewrites that are expected to fit in `roomBytes`: first one job for several objects, and then one job for
- * each object.
+ * Plans the rewrites that are expected to free space and to fit in `roomBytes`: first one job for several objects if
+ * they fit together, and then one job for each object.
  */
 export function* planFreeingRewrites(request: PlanRequest, roomBytes: number): Sliced<JobPlan[]> {
   const { view, settings, limits = JOB_LIMITS } = request;

@@ -1,6 +1,6 @@
 /**
- * Plans the expiry of tombstones. Any job that rewrites an expired tombstone may drop it. If no other job takes an
- * object with expired tombstones, it gets a job of its own.
+ * Plans the expiry of tombstones. Any kind of job may drop an expired tombstone that it rewrites, if no older record of
+ * its key can be left. If no other job takes an object with expired tombstones, it gets a job of its own.
  */
 import type { Sliced } from '../../base/slices.ts';
 import { isCompacted, keepsTombstones } from '../../record/generation.ts';
@@ -13,8 +13,9 @@ import { type Plan, type PlanContext, planOf } from './plan-groups.ts';
 const EXPIRES: Needs = { compacted: true };
 
 /**
- * Plans a job for each compacted object whose tombstones have expired. The job needs no other input, because key
- * compaction has already dropped all older records of their keys. `behindDirt` finds the exceptions, which get no job.
+ * Plans a job for each compacted object with tombstones that is older than the shortest `tombstoneRetention` of its
+ * streams. The job needs no other input, because key compaction has already dropped all older records of their keys.
+ * `behindDirt` finds the exceptions, which get no job.
  */
 export function* planTombstones({ available, view, settings }: PlanContext): Sliced<Plan[]> {
   const now = trustedTime(view.now, settings);

@@ -15,7 +15,10 @@ import { holdsStream, type ObjectFacts } from '../view/view.ts';
 /** Deadlines are guarantees to the user, so these planners may even take objects away from an unfinished merge. */
 const DEADLINE_PLANNERS: readonly Planner[] = [planKeyDeadlines, planDeadlines];
 
-/** The planners, most urgent first. Jobs that free space come before merges, which need space. */
+/**
+ * The planners, most urgent first. Key compaction and rewrites of objects with much dead data free space, so they come
+ * before merges, which need space.
+ */
 const PLANNERS: readonly Planner[] = [
   ...DEADLINE_PLANNERS,
   planOverfull,
@@ -29,7 +32,7 @@ const PLANNERS: readonly Planner[] = [
   planAged,
 ];
 
-/** Returns every job that is due. */
+/** Returns the due jobs whose inputs no other job holds. */
 export function* findJobs(request: PlanRequest): Sliced<Plan[]> {
   const { view, streamId, force = false, requestedAt = Infinity, limits = JOB_LIMITS, busy } = request;
   // A call of `compact` leaves out objects that were flushed after it began, or it would never end under steady

@@ -4,7 +4,7 @@
  *
  * The coordinator lists such runs by *blocks*, which are ranges of stream ids, and gives each block a *stamp* that
  * changes when those runs do. This file sums up the dead records by block and object, and reads a block again only when
- * one of its streams has changed.
+ * its stamp or a stream's config may have changed, or the last read was incomplete.
  *
  * The sizes of chunks come from the footers, because an estimate from the share of dead offsets misses a few large
  * records among many small ones.

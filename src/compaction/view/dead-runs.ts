@@ -14,8 +14,8 @@ import { configsOf, type Poll } from './view-poll.ts';
 
 const COLUMN = { streamId: 0, firstTimestamp: 1 };
 /**
- * The footer of an object with more runs than this takes megabytes, so it is not cached, and no other footer is read at
- * the same time.
+ * The footer of an object with more live runs than this takes megabytes, so it is not cached, and no other footer is
+ * read at the same time.
  */
 const MANY_RUNS = 16_384;
 
@@ -37,9 +37,9 @@ export class DeadRuns {
   #deadlinesSet = 0;
 
   /**
-   * Returns, by object key, the times that decide when the object's dead runs must be erased. Objects whose footer has
-   * not been read yet are left out. It reads at most `footersMax` more footers, and starts with the objects that most
-   * likely have dead runs.
+   * Returns, by object key, the times that decide when the object's dead runs must be erased. It leaves out objects
+   * without dead runs, those to which no deadline can apply, and those whose footer has not been read yet. It reads at
+   * most `footersMax` more footers, and starts with the objects that most likely have dead runs.
    */
   async load(poll: Poll, footersMax: number): Promise<Map<string, DeadDates>> {
     const { changed, shortestDeadline } = poll;
@@ -99,8 +99,8 @@ export class DeadRuns {
 }
 
 /**
- * Ranks the objects whose footers are to be read. Those with a deadline rank highest, and the others by their bytes
- * outside of live runs.
+ * Ranks the objects whose footers are to be read. Those with a due date (`rewriteBy`) rank highest, and the others by
+ * their bytes outside of live runs.
  */
 function suspicionOf({ rewriteBy, bytes, liveBytes }: ObjectDescription): number {
   return rewriteBy === undefined ? bytes - liveBytes : Number.MAX_SAFE_INTEGER;

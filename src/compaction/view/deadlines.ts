@@ -1,11 +1,10 @@
 /**
  * Computes when the dead bytes of an object must be gone, and when the job that removes them must start. Pure.
  *
- * The coordinator knows only whole runs, and when they were removed. It does not know of dead records inside live runs,
- * nor when a record expired or was replaced. The rules here derive that from runs, footers and stream settings, in the
- * same way for PostgreSQL and the manifest. If it is unknown when a record died, they assume the earliest possible
- * time. The rules cannot move into the coordinator: a manifest is a log that is replayed at open, and with new rules,
- * existing manifests would yield a different state than the one in which they were written.
+ * When records die under a deletion deadline, the coordinator gives their object a due date, `rewriteBy`, by the
+ * stream's settings at that time. The rules here can advance that date or supply a missing one. They use runs, footers
+ * and the streams' present settings, in the same way for PostgreSQL and the manifest. If it is unknown when a record
+ * died, they err on the early side.
  */
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';
 import type { StreamConfig } from '../../record/stream-config.ts';
@@ -54,9 +53,9 @@ export class DeadDates {
 }
 
 /**
- * Returns when the `dead` records of an object must be gone. The coordinator's `rewriteBy` counts from their removal
- * from the stream. The result can be earlier, because they may have expired or been replaced by key long before that,
- * or their deadline may have been set or shortened since.
+ * Returns when the `dead` records of an object must be gone. The coordinator's `rewriteBy` was fixed when they were
+ * removed. The result can be earlier, because they may have expired or been replaced by key before the time that the
+ * coordinator assumed, or their deadline may have been set or shortened since.
  */
 export function rewriteByOf(
   object: ObjectDescription,
@@ -70,7 +69,8 @@ export function rewriteByOf(
   const startingNow = now + settings.deadlineMargin + shortGrace(settings.deleteGrace) + CLEANER_INTERVAL;
   let due = rewriteBy ?? Infinity;
   for (const dates of dead) {
-    // The deadline of a deleted stream is no longer known, so the rewrite starts now.
+    // The deadline of a deleted stream is no longer known. So if the coordinator has noted any deadline on the object,
+    // the rewrite starts now.
     if (dates.hasDeletedStream && mayBeDue(object)) due = Math.min(due, startingNow);
     // A timestamp in the future does not tell when its record died. Retention trims such a record as soon as one after
     // it has expired, and a later record of its key may have replaced it at once. So the rewrite starts now.

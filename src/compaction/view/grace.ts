@@ -1,7 +1,7 @@
 /** How long garbage is kept before it is deleted, and how deletion deadlines shorten that grace period. Pure. */
 import { COMPACTION_OPTIONS, type CompactionSettings } from '../../limits/compaction-options.ts';
 
-/** The longest time between two deletions of the garbage whose grace period has ended. */
+/** The time that is allowed for deleting garbage after its grace period. `src/deletion` looks for it more often. */
 export const CLEANER_INTERVAL = 120_000;
 
 /** A grace period that applies to all garbage, unless a deletion deadline leaves no time for it. */
@@ -24,9 +24,9 @@ const HOUR = 3_600_000;
 export const DUMP_GRACE: Grace = { length: 36 * HOUR, leastDeadline: 4 * 36 * HOUR };
 
 /**
- * Returns the grace period of `deleteGrace`. The user may rely on it to keep objects while a backup copies them, so it
- * applies under every deadline that is long enough for it. The deadline must also cover `deadlineMargin`, the time
- * allowed for the rewrite, and the wait for the next deletion of garbage.
+ * Returns the grace period of `deleteGrace`. A user who sets that option may rely on it to keep objects while a backup
+ * copies them, so it applies under every deadline that is long enough for it. The deadline must also cover
+ * `deadlineMargin`, the time allowed for the rewrite, and the wait for the next deletion of garbage.
  */
 export function graceOf({ deleteGrace, deadlineMargin }: CompactionSettings): Grace {
   return { length: deleteGrace, leastDeadline: deleteGrace + deadlineMargin + CLEANER_INTERVAL };

@@ -96,8 +96,9 @@ export class RunSums {
 
 /**
  * Returns an object's facts without reading its runs, or `undefined` if that is not possible. It is possible if all
- * streams have the same config, all runs fall into one class, and the live runs would fill the object even with only
- * one chunk each, so that nothing in it is dead. That is typical of objects with very many small streams.
+ * streams have the same config and are not keyed, all runs fall into one class, and the live runs would fill the object
+ * even with only one chunk each, so that a rewrite would free nothing. That is typical of objects with very many small
+ * streams.
  */
 export function evidentFacts(
   { bytes, liveBytes, liveRuns, liveTrackingBytes, firstTimestamp, lastTimestamp }: ObjectDescription,

@@ -1,7 +1,7 @@
 /**
  * Finds how many bytes of each object's tracking are superseded, which means that a later snapshot replaces them. The
  * other runs with tracking are *needed*, and the coordinator can list those of a stream. A run is checked against that
- * list once, and then again only when its stream has a new snapshot.
+ * list once, and then again only when its stream has a new snapshot or its object's runs are read again.
  */
 import { required } from '../../base/assert.ts';
 import type { ObjectDescription } from '../../coordinator/coordinator.ts';

@@ -1,4 +1,7 @@
-/** Statistics of the store's objects for `stats()` and the metrics, taken from the view of the latest round. */
+/**
+ * Statistics of the store's objects for `stats()` and the metrics, taken from the view of the latest round. That view
+ * leaves out the newest inline objects.
+ */
 import { MIB } from '../../limits/limits.ts';
 import { isCompacted, isFirstGeneration } from '../../record/generation.ts';
 import { deadlineOf } from './deadlines.ts';
@@ -12,7 +15,7 @@ export interface GenerationSurvey {
 export interface Survey {
   /** The coordinator's time when the survey was taken. */
   readonly at: number;
-  /** Totals by generation. Flushed objects are under `0`, and all outputs of key compaction under `compacted`. */
+  /** Totals by generation. Flushed objects are under `0`, and all compacted objects under `compacted`. */
   readonly generations: Readonly<Record<string, GenerationSurvey>>;
   /**
    * Cumulative histograms of the objects' size, age and dead share. Each entry counts the objects at or below its
@@ -26,12 +29,13 @@ export interface Survey {
   /** Bytes of tracking that later snapshots replace. Objects with little tracking are not examined. */
   readonly supersededBytes: number;
   /**
-   * The age in milliseconds of the oldest flushed object, which shows how far merges are behind. It is 0 without any.
+   * The age in milliseconds of the oldest flushed object, or 0 without any. It grows when merges are behind, but also
+   * while a flushed object is too large for a merge or has none to be merged with.
    */
   readonly mergeLag: number;
   /**
-   * The number of objects with bytes that a deletion deadline requires to be erased, and the milliseconds by which the
-   * most overdue of them is late.
+   * The number of objects that need a job because of a deletion deadline, for their dead bytes or for new records that
+   * may replace others. The second field has the milliseconds by which the most overdue of them is late, or 0.
    */
   readonly deadlines: number;
   readonly deadlineOverdue: number;
