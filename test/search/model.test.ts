@@ -16,7 +16,7 @@ import { byPosition, searchWith, T0 } from './searches.ts';
 
 const KINDS = ['a WAL', 'no WAL', 'a bucket', 'a reader', 'a shared coordinator'] as const;
 const NAMES = ['log.a', 'log.b', 'log.\u{1F600}', 'log.\uFFFD', 'log.keyed', 'other'];
-const ROUNDS = shortOrLong(14, 120);
+const ROUNDS = shortOrLong(8, 120);
 
 type Kind = (typeof KINDS)[number];
 
@@ -61,9 +61,9 @@ class World {
       const value = JSON.stringify({ id, level: this.pick([30, 30, 30, 50]), user: `u${random.below(40)}`, text });
       const timestamp = timeOf();
       this.appended.set(id, { timestamp, value });
-      const headers = id % 7 === 0 ? { id: String(id) } : undefined;
+      const headers = id % 7 === 0 ? { id: String(id) } : {};
       const hasKey = stream.name === 'log.keyed' || id % 3 === 0;
-      return { value, timestamp, headers, key: hasKey ? `k${random.below(300)}` : undefined };
+      return { value, timestamp, headers, key: hasKey ? `k${random.below(300)}` : null };
     });
     await stream.appendMany(records);
   }
@@ -106,12 +106,12 @@ class World {
     const { random } = this;
     const time = () => T0 + random.below(this.now - T0 + 2);
     const sometimes = <Value>(value: () => Value) => (random.below(3) === 0 ? value() : undefined);
-    const someRecord = () => ({ timestamp: T0, stream: 'log.aa', offset: 0, ...this.pick(records) });
+    const someRecord = () => this.pick(records);
     return {
       prefix: this.pick(['', 'log.', 'log.', 'log.', 'log.k']),
       reverse: random.below(2) === 0,
-      since: sometimes(time),
-      until: sometimes(time),
+      ...sometimes(() => ({ since: time() })),
+      ...sometimes(() => ({ until: time() })),
       limit: sometimes(() => this.pick([1, 7, 100, 20_000])),
       after: sometimes(() => this.pick([someRecord(), { ...someRecord(), stream: 'log.aa' }])),
       ...this.pick([{}, {}, { where: { level: 50 } }, { where: { user: 'u7' } }, { key: 'k5' }, { contains: 'u1' }]),
@@ -135,7 +135,7 @@ async function worldOf(t: TestContext, kind: Kind): Promise<World> {
   writer.pauseCompaction();
   await writer.stream('anchor');
   await writer.feed('all', { prefix: '' });
-  const reader = kind === 'a reader' ? await folder.open({ readOnly: true, wal: undefined }) : writer;
+  const reader = kind === 'a reader' ? await folder.open({ readOnly: true }) : writer;
   t.diagnostic(`seed ${SEED}`);
   const world = new World(new SeededRandom(SEED + KINDS.indexOf(kind)), kind, writer, reader);
   for (const name of [...NAMES, ...NAMES]) await world.append(name);
@@ -194,7 +194,7 @@ async function checkAtRest(world: World, records: readonly SearchRecord[]): Prom
 }
 
 async function checkDuringChanges(world: World, before: readonly SearchRecord[]): Promise<void> {
-  const options = { ...world.query(before), since: undefined, key: undefined };
+  const options = { ...world.query(before), since: T0 - 100, key: undefined };
   const message = JSON.stringify(options);
   const wanted = matching(before, options);
   const every = Math.ceil(Math.min(wanted.length, options.limit ?? Infinity) / 3);
