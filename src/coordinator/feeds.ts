@@ -35,7 +35,10 @@ export interface FeedCoordinator {
   declareFeed(name: string, prefix: string): Promise<StreamDescription>;
   /** Stops once the pages hold `maxBytes`; with 0 it returns none. */
   feedJournal(streamId: number, fromPosition: number, maxBytes: number): Promise<FeedJournal>;
-  /** Of the first `limit` streams whose names have the prefix, by ascending id. */
+  /**
+   * Of the first `limit` streams whose names have the prefix, by ascending id. If a standby has yet to replay positions
+   * of a feed that this process has seen, the call fails as in an outage.
+   */
   logStarts(prefix: string, limit: number): Promise<Map<number, number>>;
   /** Of the journals that are not empty. */
   journalSizes(): Promise<JournalSize[]>;

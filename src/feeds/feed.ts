@@ -20,7 +20,8 @@
  *    groups of one stream's records. A *span* is one or more adjacent chunks of a run. Records that are fetched too
  *    early wait in the *spill*, a temporary file (`spill/`).
  * 3. It hands out the records by position, in *batches* (the records that the caller gets without another wait), and
- *    skips those that were removed (`skip-removed/`).
+ *    skips those that were removed (`skip-removed/`). With `since` or `until`, it then may *seek* past positions whose
+ *    records lie outside these times.
  *
  * A position is *lost* if retention, a trim or the deletion of its stream has removed its record, and a reader that
  * passes it is told that it has *missed* the record. The gaps of key compaction and truncation are *quiet*: readers are

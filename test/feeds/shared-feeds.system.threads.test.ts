@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { TimeSeeker } from '../../src/feeds/reading/time-seeker.ts';
 import { type Feed, type FeedReadOptions, open, type OpenOptions, type Store } from '../../src/index.ts';
 import { postgres } from '../../src/postgres.ts';
 import { atEnd } from '../support/at-end.ts';
@@ -128,6 +129,23 @@ describe('feeds of a shared store', { skip: 'missing' in programs && programs.mi
       );
     }
     assert.deepEqual((await store.verify()).problems, []);
+  });
+
+  test('a read-only store seeks to a time, also past a record that is out of order', async (t) => {
+    const { join } = placeOf(t, newSchema());
+    const writer = await join();
+    await writer.feed('f', { prefix: '' });
+    for (let round = 0; round < 6; round += 1) {
+      const record = (_: unknown, at: number) => ({ value: '', timestamp: round === 2 && at === 7 ? 5 : round });
+      await (await writer.stream(`s${round % 2}`)).appendMany(Array.from({ length: 10_000 }, record));
+    }
+    // This moves the journal into the index.
+    await writer.close();
+    const feed = await (await join({ readOnly: true })).feed('f');
+    const { mock } = t.mock.method(TimeSeeker.prototype, 'seek');
+    const found = (await rowsOf(feed, { since: 5, limit: 2 })).map(([position]) => position);
+    assert.deepEqual(found, [20_007, 50_000]);
+    assert.deepEqual(await Promise.all(mock.calls.map(({ result }) => result!)), found);
   });
 
   test('the golden schema of version 5 opens whole and takes appends', async (t) => {

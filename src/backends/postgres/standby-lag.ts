@@ -26,6 +26,11 @@ export class StandbyLag {
     if (this.#lacksFeed || this.#ends.has(streamId)) throw standbyBehindError(this.#place);
   }
 
+  /** The server has listed the streams of a feed, and a reader will take the list for complete. */
+  checkFeeds(): void {
+    if (this.#lacksFeed) throw standbyBehindError(this.#place);
+  }
+
   /** The server has this stream under the name, or none. */
   checkName(name: string, streamId: number = 0): void {
     if (streamId < (this.#ids.get(name) ?? 0)) throw standbyBehindError(this.#place);

@@ -19,6 +19,7 @@ import { HeldRecords } from './held-records.ts';
 import { MissedRecords, type ToldFeed } from '../skip-removed/missed-records.ts';
 import type { FeedReadOptions } from '../read-options.ts';
 import { WindowLosses } from '../skip-removed/window-losses.ts';
+import { TimeSeeker } from './time-seeker.ts';
 import { WindowPlan } from './window-plan.ts';
 import { WindowSize } from './window-size.ts';
 import type { Spill } from '../spill/spill.ts';
@@ -78,8 +79,9 @@ class FeedCursor {
   readonly #settings: Settings;
   readonly #halt: Halt;
   readonly #missed: MissedRecords | undefined;
-  readonly #size: WindowSize;
+  readonly #seeker: TimeSeeker | undefined;
   readonly #names = new Map<number, string>();
+  #size: WindowSize;
   #position = 0;
   #left: number;
   /** The work spent on records that the filter has rejected, in the units of `RECORD_COST`. */
@@ -97,6 +99,7 @@ class FeedCursor {
     this.#missed = missed;
     this.#left = settings.limit;
     this.#size = new WindowSize(settings.limit);
+    this.#seeker = TimeSeeker.of(context, feed, settings.filter, missed, () => this.#check());
   }
 
   async *batches(): AsyncGenerator<SkippingWindow> {
@@ -148,11 +151,22 @@ class FeedCursor {
     }
     this.#size.passed(window, records);
     this.#missed?.leave(window.slot);
+    this.#seeker?.passed(window);
     this.#position = plan.positionOf(window.slot);
     window.release();
     if (this.#halt.isSet) return;
-    if (this.#position < Math.min(feedEnd, this.#settings.to) && !this.#givesUp(window)) return;
+    const end = Math.min(feedEnd, this.#settings.to);
+    if (this.#seeker?.isDue(this.#position, end) === true) await this.#seek(this.#seeker, end);
+    if (this.#position < end && !this.#givesUp(window)) return;
     if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;
+  }
+
+  /** Moves past the positions whose records lie outside the filter's times. Windows then start small again. */
+  async #seek(seeker: TimeSeeker, end: number): Promise<void> {
+    const position = await seeker.seek(this.#position, end);
+    this.#check();
+    if (position > this.#position) this.#size = new WindowSize(this.#left);
+    this.#position = position;
   }
 
   #givesUp({ plan, held }: SkippingWindow): boolean {
@@ -184,11 +198,12 @@ class FeedCursor {
     const context = this.#context;
     for (;;) {
       const limits = this.#size.limits(this.#left);
+      const slotsMax = Math.min(limits.slots, this.#seeker?.slotsMax(this.#position) ?? Infinity);
       let window: SkippingWindow | undefined;
       try {
         return await this.#persist(async () => {
           window = undefined;
-          const plan = new WindowPlan(this.#position, this.#settings.to, limits.slots);
+          const plan = new WindowPlan(this.#position, this.#settings.to, slotsMax);
           const entries = await plan.fill(this.#feed.index, this.#check);
           window = new SkippingWindow(
             context,

@@ -62,6 +62,8 @@ export class HeldRecords {
   bytes: number = 0;
   /** The bytes that the records rejected by the filter would have taken. */
   passedBytes: number = 0;
+  /** With a filter, one past the last slot whose record lies within its times, even if the record was rejected. */
+  timelyEnd: number = 0;
   readonly filter: ReadFilter | undefined;
   #count = 0;
   readonly #limits: WindowLimits;
@@ -94,7 +96,10 @@ export class HeldRecords {
     // twice could take more slabs than the high bits of an address can count.
     if (this.#addresses[slot] !== 0) return;
     const bytes = contentBytes(place);
-    if (this.filter?.admits(source, place) === false) {
+    const { filter } = this;
+    if (filter !== undefined && place.timestamp >= filter.since && place.timestamp < filter.until)
+      this.timelyEnd = Math.max(this.timelyEnd, slot + 1);
+    if (filter?.admits(source, place) === false) {
       this.passedBytes += ROW.content + bytes;
       return;
     }

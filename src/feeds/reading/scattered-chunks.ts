@@ -3,6 +3,9 @@
  * the range of offsets that is wanted from a run, and a *piece* is one span to read for a part. Data that later windows
  * will want goes to the spill, either as *rows* of single records or as *blocks*, which here are aligned ranges of a
  * *remote* object, one in a bucket such as S3.
+ *
+ * A filter skips the same chunks as in a scan of a stream: by the footer before a chunk is read (`neededChunks`), and
+ * by the chunk's header before it is decoded.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, Slicer, sorted, visit } from '../../base/slices.ts';
@@ -12,6 +15,7 @@ import { MIB } from '../../limits/limits.ts';
 import type { StoredChunk } from '../../segment/chunk-reader.ts';
 import type { Fetcher } from '../../read/fetch.ts';
 import {
+  type ChunkIndex,
   type ChunkSpan,
   isSmall,
   type Request,
@@ -20,6 +24,7 @@ import {
   type RunPart,
   wholeSpan,
 } from '../../read/plan.ts';
+import type { ReadFilter } from '../../read/read-filter.ts';
 import { type RecordTaker, rowsOf } from '../spill/spill-rows.ts';
 import { BLOCK_BYTES, blocksOf, SPAN_OFFSETS_MAX, type Spill } from '../spill/spill.ts';
 
@@ -44,6 +49,8 @@ interface SpillingSource {
 }
 
 export interface ChunkTaker<Part> {
+  /** Chunks in which this filter can match nothing are skipped. */
+  readonly filter: ReadFilter | undefined;
   /** Whether any offset of the part in [`from`, `to`) is still wanted. */
   wants(part: Part, from: number, to: number): boolean;
   /** The chunk is valid only during the call. Chunks come in any order. */
@@ -59,6 +66,8 @@ export interface ChunkTaker<Part> {
 interface Piece<Part> {
   readonly part: Part;
   readonly span: ChunkSpan;
+  /** Present if a filter chose the span by this index, which then learns the exact times of the chunks read. */
+  readonly index?: ChunkIndex | undefined;
 }
 
 export class ScatteredChunks<Part extends RunPart> {
@@ -108,11 +117,14 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 
   async #pieces(parts: readonly Part[]): Promise<Piece<Part>[]> {
+    const { segments } = this.#source;
     const pieces: Piece<Part>[] = [];
     for (const part of parts) {
       const { run, from, to } = part;
       if (!this.#taker.wants(part, from, to)) continue;
-      const isWanted = from <= run.firstOffset && to >= run.nextOffset && run.byteLength <= REQUEST_BYTES_MAX;
+      const filter = this.#taker.filter?.covers(run) === false ? this.#taker.filter : undefined;
+      const fitsRequest = filter === undefined ? run.byteLength <= REQUEST_BYTES_MAX : isSmall(run, segments.place);
+      const isWanted = from <= run.firstOffset && to >= run.nextOffset && fitsRequest;
       // A small run is read whole, which saves finding out where its chunks lie. The size limit for that is lower in a
       // directory than in a bucket. The lower one applies to both here, because scattered parts of a remote object are
       // read from the spill's local file.
@@ -120,11 +132,13 @@ export class ScatteredChunks<Part extends RunPart> {
         pieces.push({ part, span: wholeSpan(run) });
         continue;
       }
-      const spans = (await this.#source.segments.index(run)).chunks(part);
-      await inSlices(
-        visit(spans, WORK.span, (span) => this.#wants({ part, span }) && pieces.push({ part, span })),
-        this.#slicer,
-      );
+      const index = await segments.index(run);
+      const spans = filter === undefined ? index.chunks(part) : neededChunks(index, part, filter);
+      const add = (span: ChunkSpan): void => {
+        const piece = { part, span, index: filter && index };
+        if (this.#wants(piece)) pieces.push(piece);
+      };
+      await inSlices(visit(spans, WORK.span, add), this.#slicer);
     }
     return pieces;
   }
@@ -238,16 +252,21 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 
   /** Passes the piece's wanted chunks to the taker, and returns the work done. */
-  #take({ part, span }: Piece<Part>, stored: Uint8Array): number {
+  #take({ part, span, index }: Piece<Part>, stored: Uint8Array): number {
     let work = WORK.take;
     for (const chunk of this.#source.segments.chunksIn(part.run, span, stored)) {
       const { header } = chunk;
       const end = header.firstOffset + header.offsetSpan;
-      if (header.recordCount > 0 && this.#taker.wants(part, header.firstOffset, end)) this.#taker.take(part, chunk);
+      index?.learn(chunk);
+      if (this.#mayMatch(chunk) && this.#taker.wants(part, header.firstOffset, end)) this.#taker.take(part, chunk);
       work += WORK.takenByte * header.rawBytes;
       if (end >= part.to) break;
     }
     return work;
+  }
+
+  #mayMatch({ header }: StoredChunk): boolean {
+    return header.recordCount > 0 && this.#taker.filter?.needs(header) !== false;
   }
 
   /**
@@ -259,6 +278,7 @@ export class ScatteredChunks<Part extends RunPart> {
     if (spill.hasRows(part.run.objectKey, span) || !spill.admits(span.length)) return undefined;
     try {
       const chunks = [...segments.chunksIn(part.run, span, stored)].filter(({ header }) => header.recordCount > 0);
+      if (!chunks.some((chunk) => this.#mayMatch(chunk))) return undefined;
       spill.keepRows(part.run.objectKey, span, rowsOf(span, chunks, this.#taker.recordTaker(part)));
       return chunks.reduce((work, { header }) => work + WORK.spilledByte * header.rawBytes, WORK.spillCall);
     } catch (error) {
@@ -266,6 +286,13 @@ export class ScatteredChunks<Part extends RunPart> {
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return undefined;
       throw error;
     }
+  }
+}
+
+/** The chunks of a part that a scan with this filter would read, one by one. */
+function* neededChunks(index: ChunkIndex, { run, from, to }: RunPart, filter: ReadFilter): Generator<ChunkSpan> {
+  for (const [span, isRead] of index.steps({ run, from, to, filter, reverse: false, readBytes: REQUEST_BYTES_MAX })) {
+    if (isRead) yield* index.chunks({ run, from: span.firstOffset, to: span.nextOffset });
   }
 }
 

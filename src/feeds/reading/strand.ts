@@ -73,6 +73,16 @@ export class Strand {
     this.#at = at;
     return at === this.#end ? Infinity : Math.max(from, entries[at] as number);
   }
+
+  /** Returns one past the strand's last offset whose slot lies below `slot`, or 0 if it has no such offset. */
+  endBefore(slot: number): number {
+    const entries = this.#entries;
+    for (let at = this.#end - FIELDS; at >= this.#start; at -= FIELDS) {
+      const slots = slot - numberAt(entries, at + 2);
+      if (slots > 0) return Math.min(numberAt(entries, at) + slots, numberAt(entries, at + 1));
+    }
+    return 0;
+  }
 }
 
 /** The entries of a window in the order of their slots. */

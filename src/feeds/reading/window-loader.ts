@@ -7,6 +7,7 @@ import { inSlices, type Sliced, Slicer } from '../../base/slices.ts';
 import type { FoundRuns } from '../../coordinator/coordinator.ts';
 import { originOf } from '../../read/fetch.ts';
 import { isUnwanted, type RunPart } from '../../read/plan.ts';
+import type { ReadFilter } from '../../read/read-filter.ts';
 import { type ChunkTaker, ScatteredChunks } from './scattered-chunks.ts';
 import type { RecordTaker } from '../spill/spill-rows.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES } from '../../record/frame-format.ts';
@@ -43,6 +44,7 @@ interface Wanted {
 type Part = Wanted & RunPart;
 
 export class WindowLoader implements ChunkTaker<Part> {
+  readonly filter: ReadFilter | undefined;
   readonly check: () => void;
   readonly #context: StreamContext;
   readonly #held: HeldRecords;
@@ -50,6 +52,7 @@ export class WindowLoader implements ChunkTaker<Part> {
   readonly #slicer = new Slicer();
 
   constructor(context: StreamContext, spill: Spill, held: HeldRecords, check: () => void) {
+    this.filter = held.filter;
     this.check = check;
     this.#context = context;
     this.#held = held;
@@ -167,7 +170,7 @@ export class WindowLoader implements ChunkTaker<Part> {
     for (const run of runs) {
       const to = Math.min(run.endOffset, end);
       if (to <= from) continue;
-      if (!isUnwanted(run, this.#held.filter)) this.#chunks.add({ strand, run, from, to });
+      if (!isUnwanted(run, this.filter)) this.#chunks.add({ strand, run, from, to });
       from = strand.nextOffset(to);
     }
     return from < end && runs.length > 0 ? from : Infinity;

@@ -71,6 +71,21 @@ export class EarlierLosses {
     return this.#logStarts.size + this.#indexKeys.size;
   }
 
+  /** Whether it is known that no stream has been trimmed or deleted since the reader began. */
+  get isCurrent(): boolean {
+    return this.#context.watcher === undefined && this.#context.removals.trims.now() === this.#trimsSeen;
+  }
+
+  /** Notes those of these log starts that have not moved since the reader began, as a window would for its strands. */
+  note(logStarts: ReadonlyMap<number, number>): void {
+    const { watcher, removals } = this.#context;
+    if (watcher !== undefined) return;
+    for (const [streamId, logStart] of logStarts) {
+      if (this.#logStarts.size >= STREAMS_MAX) return;
+      if (!removals.trims.hasChangedSince(streamId, this.#trimsSeen)) this.#logStarts.set(streamId, logStart);
+    }
+  }
+
   /**
    * As `survey`, for a reader that has already received records. The log starts that it noted earlier take precedence.
    */

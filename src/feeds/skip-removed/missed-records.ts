@@ -89,6 +89,22 @@ export class MissedRecords {
   }
 
   /**
+   * As things stand, the reader would be told of no position below this one, so it may pass those without a window.
+   * That holds for what the feed had when the reader began at its oldest record: until the first record is delivered,
+   * and after that for as long as nothing was removed. A consumer may also miss tombstones, which expire unnoticed.
+   */
+  get silentEnd(): number {
+    const earlier = this.#earlier;
+    if (earlier === undefined) return 0;
+    return !this.#hasDelivered || (this.#reference === undefined && earlier.isCurrent) ? earlier.end : 0;
+  }
+
+  /** Called with the log starts of the feed's streams, by id, before the reader passes positions without a window. */
+  noteLogStarts(logStarts: ReadonlyMap<number, number>): void {
+    this.#earlier?.note(logStarts);
+  }
+
+  /**
    * Called when the reader has loaded a window that begins at `position`. To tell earlier losses from new ones in later
    * windows, `survey` first fetches the log starts of all the feed's streams. That is skipped if `isLast` says that
    * this window completes the read.
