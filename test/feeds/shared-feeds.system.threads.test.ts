@@ -133,14 +133,14 @@ describe('feeds of a shared store', { skip: 'missing' in programs && programs.mi
 
   test('a read-only store seeks to a time, also past a record that is out of order', async (t) => {
     const { join } = placeOf(t, newSchema());
-    const writer = await join();
+    const writer = await join({ compaction: {} });
     await writer.feed('f', { prefix: '' });
     for (let round = 0; round < 6; round += 1) {
       const record = (_: unknown, at: number) => ({ value: '', timestamp: round === 2 && at === 7 ? 5 : round });
       await (await writer.stream(`s${round % 2}`)).appendMany(Array.from({ length: 10_000 }, record));
     }
     // This moves the journal into the index.
-    await writer.close();
+    await writer.compact();
     const feed = await (await join({ readOnly: true })).feed('f');
     const { mock } = t.mock.method(TimeSeeker.prototype, 'seek');
     const found = (await rowsOf(feed, { since: 5, limit: 2 })).map(([position]) => position);

@@ -2,9 +2,10 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { StandbyLag } from '../../src/backends/postgres/standby-lag.ts';
 import { SeededRandom } from '../../src/base/random.ts';
+import type { Coordinator } from '../../src/coordinator/coordinator.ts';
 import { TimeSeeker } from '../../src/feeds/reading/time-seeker.ts';
 import { WindowPlan } from '../../src/feeds/reading/window-plan.ts';
-import type { Feed, FeedReadOptions, Store } from '../../src/index.ts';
+import { type Feed, type FeedReadOptions, MillraceError, type Store } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
 import { DirectoryObjectStore } from '../../src/object/directory-object-store.ts';
 import { shortOrLong } from '../support/length.ts';
@@ -54,7 +55,7 @@ function watchSeeks(t: TestContext): () => number {
   return () => passed;
 }
 
-function steerLookups(t: TestContext, feed: Feed, replace: (inner: any) => object): void {
+function steerLookups(t: TestContext, feed: Feed, replace: (inner: Coordinator) => Partial<Coordinator>): void {
   const { context } = feed.target.readParts();
   const { coordinator } = context;
   const replaced = replace(coordinator);
@@ -232,7 +233,7 @@ test('a seek passes only the positions that a lagging standby has', async (t) =>
   const { feed } = await setUp(t, 2, 40_000);
   const passed = watchSeeks(t);
   steerLookups(t, feed, (inner) => ({
-    async findManyRuns(questions: { streamId: number }[], limits: object) {
+    async findManyRuns(questions, limits) {
       if (questions[0]!.streamId !== feed.target.streamId) return inner.findManyRuns(questions, limits);
       return questions.map((_, at) => ({ firstOffset: 0, nextOffset: at === 0 ? 20_000 : 10_000, epoch: 0, runs: [] }));
     },
@@ -250,8 +251,8 @@ test('a reader whose seek fails goes on with windows, and an abort during a seek
   const controller = new AbortController();
   let seeks = 0;
   steerLookups(t, feed, (inner) => ({
-    logStarts(prefix: string, limit: number) {
-      if (++seeks === 1) return inner.findRuns(999, 0, { maxRuns: 1, maxBytes: 1 });
+    async logStarts(prefix, limit) {
+      if (++seeks === 1) throw new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'an outage');
       controller.abort();
       return inner.logStarts(prefix, limit);
     },
