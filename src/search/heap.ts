@@ -11,6 +11,11 @@ export class Heap<Item> {
     return this.#items[0];
   }
 
+  /** Up to `count` items from the top of the heap. They tend to come early, but need not be the first ones. */
+  leading(count: number): Item[] {
+    return this.#items.slice(0, count);
+  }
+
   add(item: Item): void {
     const items = this.#items;
     let at = items.length;

@@ -58,7 +58,7 @@ export interface JsonSearchOptions {
 
 /**
  * What `store.search` returns. Iterate over it, or call `json` or `count`: it runs once. It returns each matching
- * record that is durable when it starts, unless that is removed before its turn.
+ * record that is durable when it starts and is not removed meanwhile. It may return some that are removed meanwhile.
  */
 export interface Search extends AsyncGenerator<SearchRecord, undefined> {
   /**

@@ -10,7 +10,7 @@ import type { SpillPlace } from '../base/nameless-file.ts';
 import { freeBytes } from '../base/node-file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { xxh64 } from '../codec/checksum.ts';
-import { MillraceError } from '../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
 import { SpillFile } from '../read/spill-file.ts';
 
 /** The byte positions of the fields in a part's header. */
@@ -30,7 +30,7 @@ export class SequenceFiles {
   constructor(place: SpillPlace, clock: Clock, closing: AbortSignal, owner: object) {
     this.#place = place;
     this.#clock = clock;
-    this.#forgetClosing = onAbort(closing, () => this.close());
+    this.#forgetClosing = onAbort(closing, () => this.close(closing.reason));
     abandoned.register(owner, this, this);
   }
 
@@ -43,10 +43,10 @@ export class SequenceFiles {
     return file;
   }
 
-  close(): void {
+  close(reason?: unknown): void {
     this.#forgetClosing();
     abandoned.unregister(this);
-    for (const file of this.#open) file.close();
+    for (const file of this.#open) file.close(reason);
   }
 }
 
@@ -69,13 +69,13 @@ export class SequenceFile {
     return this.#file.size - this.#position;
   }
 
-  async writePart(rows: Uint8Array): Promise<void> {
+  async writePart(rows: Uint8Array, { isLast }: { readonly isLast: boolean }): Promise<void> {
     const header = new DataView(new ArrayBuffer(HEADER.end));
     header.setUint32(HEADER.length, rows.length, true);
     header.setBigUint64(HEADER.checksum, xxh64(rows), true);
     this.#file.append(new Uint8Array(header.buffer));
     this.#file.append(rows);
-    await this.#file.written;
+    await (isLast ? this.#file.finish() : this.#file.written);
     if (this.#failure !== undefined) throw this.#error();
   }
 
@@ -89,7 +89,7 @@ export class SequenceFile {
     throw this.#error();
   }
 
-  close(reason: unknown = 'the store was closed'): void {
+  close(reason: unknown = 'it is closed'): void {
     if (this.#failure !== undefined) return;
     this.#failure = reason;
     this.#closed();
@@ -106,6 +106,7 @@ export class SequenceFile {
   #error(): MillraceError {
     const cause = this.#failure;
     const directory = this.#directory;
+    if (isMillraceError(cause)) return cause;
     if (isSystemError(cause, 'ENOSPC', 'EDQUOT')) return full(directory);
     const problem = `a search could not sort its records in a temporary file (${messageOf(cause)})`;
     const message = `${directory}: ${problem}: make sure that the directory can be written, ${REMEDY}`;

@@ -116,6 +116,11 @@ export class Sorter {
     return this.#sequences.first;
   }
 
+  /** Up to `count` rows of different sequences that tend to come soon. */
+  leading(count: number): Row[] {
+    return this.#sequences.leading(count);
+  }
+
   /** `rows` must be in order, and belong to the sorter from now on. The caller must call `spillIfFull` soon. */
   add(rows: Uint8Array): void {
     if (rows.length === 0) return;
@@ -168,7 +173,7 @@ export class Sorter {
       const from = row.bodyAt - ROW_HEADER_BYTES;
       const length = row.bodyEnd - from;
       if (end > 0 && end + length > PART_BYTES) {
-        await file.writePart(part.subarray(0, end));
+        await file.writePart(part.subarray(0, end), { isLast: false });
         await this.#scope.pause(end + count * ROW_COST);
         end = 0;
         count = 0;
@@ -180,7 +185,7 @@ export class Sorter {
       const loading = this.#removeFirstOf(sequences);
       if (loading !== undefined) await loading;
     }
-    await file.writePart(part.subarray(0, end));
+    await file.writePart(part.subarray(0, end), { isLast: true });
     return new Sequence((await file.readPart()) as Uint8Array, level, file);
   }
 }

@@ -61,6 +61,11 @@ export class StretchQueue {
     }
   }
 
+  /** Up to `count` stretches that tend to come soon. */
+  leading(count: number): Stretch[] {
+    return this.#located.leading(count);
+  }
+
   /** Removes the stretch that `first` has just returned. */
   removeFirst(): void {
     this.#located.removeFirst();

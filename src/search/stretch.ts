@@ -2,6 +2,7 @@
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { NOTHING_STORED } from '../read/cursor.ts';
+import type { Removals } from '../read/removals.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import type { Place, Scope } from './scope.ts';
 
@@ -9,6 +10,8 @@ import type { Place, Scope } from './scope.ts';
 export const QUESTIONS_MAX = 512;
 /** Looking up a stream or a run takes as long as reading this many bytes. */
 const LOOKUP_COST = 512;
+/** Another process may have removed records unannounced. A search asks again after this many polls, about a second. */
+const OUTDATED_POLLS = 10;
 
 export interface SearchedStream {
   readonly streamId: number;
@@ -16,8 +19,9 @@ export interface SearchedStream {
   readonly rank: number;
   /** The log start at the last lookup, or `Infinity` if the stream was deleted. */
   logStart: number;
-  /** `Removals.count` when that lookup began. */
-  lookedAt: number;
+  /** When that lookup began, in the count of `Removals.trims` and in that of the store's polls. */
+  trimsSeen: number;
+  pollsSeen: number;
 }
 
 /** The offsets [`from`, `to`) of a stream. There are none if `from` is at or above `to`. */
@@ -82,7 +86,8 @@ export function isUnflushed({ context }: Scope, { stream, from }: Offsets): bool
  */
 export async function lookUp(scope: Scope, ranges: readonly Offsets[], maxRuns: number): Promise<FoundRun[][]> {
   const { coordinator, removals, tail, shared } = scope.context;
-  const lookedAt = removals.count;
+  const trims = removals.trims.now();
+  const polls = pollsOf(removals);
   const truncations = removals.truncations.now();
   // A flush may empty the memtable after the coordinator has answered, and then neither would show those records.
   const inMemory = ranges.map(({ stream }) => tail.durableNextOffset(stream.streamId, NOTHING_STORED));
@@ -91,7 +96,8 @@ export async function lookUp(scope: Scope, ranges: readonly Offsets[], maxRuns: 
   const found = ranges.map((range, at) => {
     const { stream } = range;
     const answer = answers[at];
-    stream.lookedAt = lookedAt;
+    stream.trimsSeen = trims;
+    stream.pollsSeen = polls;
     stream.logStart = typeof answer === 'object' ? Math.max(stream.logStart, answer.firstOffset) : Infinity;
     range.from = Math.max(range.from, stream.logStart);
     // The tail may have forgotten a truncation that was flushed during the lookup, and could not tell what is void.
@@ -106,6 +112,16 @@ export async function lookUp(scope: Scope, ranges: readonly Offsets[], maxRuns: 
   });
   await scope.scanned(LOOKUP_COST * found.reduce((sum, runs) => sum + 1 + runs.length, 0));
   return found;
+}
+
+/** Whether the stream's log start must be looked up again before a record of the stream is delivered. */
+export function isOutdated({ context: { removals } }: Scope, stream: SearchedStream): boolean {
+  if (pollsOf(removals) - stream.pollsSeen >= OUTDATED_POLLS) return true;
+  return removals.trims.hasChangedSince(stream.streamId, stream.trimsSeen);
+}
+
+function pollsOf({ count, own }: Removals): number {
+  return count - own;
 }
 
 function behind(): MillraceError {

@@ -26,7 +26,7 @@ export async function* survey(scope: Scope, prefix: string, streams: SearchedStr
     const page = await userStreams(scope.context.coordinator, filter);
     isLastPage = page.length < PAGE_STREAMS;
     for (const { streamId, name } of page) {
-      const stream = { streamId, name, rank: streams.length, logStart: 0, lookedAt: 0 };
+      const stream = { streamId, name, rank: streams.length, logStart: 0, trimsSeen: 0, pollsSeen: 0 };
       streams.push(stream);
       unsurveyed.push({ stream, from: 0, to: Infinity });
     }

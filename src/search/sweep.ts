@@ -13,7 +13,7 @@ import type { Query, SearchRecord } from './search-options.ts';
 import { SequenceFiles } from './sequence-files.ts';
 import { type Row, ROW_COST, Sorter } from './sorter.ts';
 import { StretchQueue } from './stretch-queue.ts';
-import { lookUp, QUESTIONS_MAX, type SearchedStream, type Stretch } from './stretch.ts';
+import { isOutdated, lookUp, QUESTIONS_MAX, type SearchedStream, type Stretch } from './stretch.ts';
 import { survey } from './survey.ts';
 import { visit, type Visitor } from './visit.ts';
 
@@ -30,7 +30,8 @@ const VISIT_COST: number = 16 * KIB;
 const SKIP_COST: number = 4 * KIB;
 /** The most records that are filtered and sorted without a pause. A packed chunk can have over 100,000. */
 const SLICE_RECORDS = 4_096;
-/** The most bytes that are delivered at once, unless one record has more. */
+/** The most records that are delivered at once, and their most bytes unless one record has more. */
+const DELIVERED_RECORDS_MAX = 512;
 const DELIVERED_BYTES_MAX: number = 256 * KIB;
 
 /** `count` delivers only the number of matches. */
@@ -235,14 +236,20 @@ class Sweep implements Visitor {
       bytes += row.bodyEnd - row.bodyAt;
       const loading = this.#matches.removeFirst();
       if (loading !== undefined) await loading;
-      if (records.length === QUESTIONS_MAX || bytes >= DELIVERED_BYTES_MAX) break;
+      if (records.length === DELIVERED_RECORDS_MAX || bytes >= DELIVERED_BYTES_MAX) break;
     }
     await scope.pause(bytes + records.length * ROW_COST);
-    const { count } = scope.context.removals;
-    const outdated = new Set(streams.filter(({ lookedAt }) => lookedAt !== count));
-    const ranges = Array.from(outdated, (stream) => ({ stream, from: 0, to: Infinity }));
-    if (ranges.length > 0) await lookUp(scope, ranges, 1);
+    if (streams.some((stream) => isOutdated(scope, stream))) await this.#findLogStarts(streams);
     return records.filter((record, at) => this.#exists(record, streams[at] as SearchedStream));
+  }
+
+  /** It also asks about the streams whose turn comes soon, since each might otherwise take a request of its own. */
+  async #findLogStarts(due: readonly SearchedStream[]): Promise<void> {
+    const leading = [...this.#matches.leading(QUESTIONS_MAX), ...this.#queue.leading(QUESTIONS_MAX)];
+    const streams = new Set([...due, ...leading.map(({ rank }) => this.#streams[rank] as SearchedStream)]);
+    const outdated = [...streams].filter((stream) => isOutdated(this.#scope, stream));
+    const ranges = outdated.map((stream) => ({ stream, from: 0, to: Infinity }));
+    await lookUp(this.#scope, ranges, 1);
   }
 
   #exists({ offset, epoch }: SearchRecord, { streamId, logStart }: SearchedStream): boolean {
