@@ -1,7 +1,7 @@
 /**
- * Tracks which appends wait for which block to become durable. A block has one promise, and each append's promise is
- * derived from it with `then`. So an append allocates no resolving functions, and appends are answered in log order,
- * because `then` callbacks run in the order in which they were added.
+ * Tracks which appends wait for which block to become durable, in a lane with a WAL. A block has one promise, and `add`
+ * derives an append's promise from it with `then`. So such an append allocates no resolving functions, and appends are
+ * answered in log order, because `then` callbacks run in the order in which they were added.
  */
 import { assert } from '../base/assert.ts';
 import { capture, captured } from '../base/promise-ends.ts';

@@ -1,7 +1,8 @@
 /**
- * An atomic batch: appends to several streams that enter the log in one block. The block's checksum makes a crash keep
- * all of them or none, so a batch needs no commit marker, but it must fit one slot. Its conditions, such as the offset
- * that an append expects to get, are checked by a *judge* in the batch's turn, so they also hold if it had to wait.
+ * An atomic batch: appends to several streams that enter the log in one block. A crash keeps all of a block or none, so
+ * a batch needs no commit marker, but it must fit one slot. A batch may have conditions, such as the offset that an
+ * append expects to get. With a WAL, a *judge* checks them in the batch's turn, so they also hold if it had to wait. In
+ * a diskless store, the coordinator checks them at the commit.
  */
 import { assert } from '../base/assert.ts';
 import { alignUp } from '../base/bytes.ts';
@@ -54,7 +55,7 @@ export interface BatchJudge {
    * batch.
    */
   outcome(firstOffsets: number[]): number[] | Promise<number[]>;
-  /** Called last for a batch with consumer offsets, whether the batch succeeded or failed. */
+  /** Called last for a batch from `store.batch()`, whether it succeeded or failed. */
   ended?(): void;
 }
 
@@ -111,7 +112,7 @@ export class AtomicBatch {
     const block = producer.blockSequence;
     for (const { stream, group } of this.appends) {
       this.#firstOffsets.push(stream.nextOffset);
-      // A stream with LZ4 compression normally gets small frames. The batch's size was computed for frames of full
+      // A stream with `compression: 'lz4'` normally gets small frames. The batch's size was computed for frames of full
       // size, so that its limit does not depend on compression, and it has no room for the headers of more frames.
       const { hasSmallFrames = false } = stream;
       stream.hasSmallFrames = false;

@@ -7,18 +7,18 @@
  *
  * A lane is *busy* for 100 ms after a turn in which several ticks appended. This class makes three exceptions:
  * - If the lane is not busy, or the last turn had only one appending tick, the block closes after the turn's first
- *   tick.
+ *   tick, unless the next exception applies.
  * - In a busy lane, a block smaller than a page is *held* while a WAL write is pending, and for one more turn after
  *   that write's acknowledgements. That turn lets the clients that were just answered add their next requests. Without
  *   it, a few clients would split into two sets that take turns, each waiting for the other's sync as well as its own.
  *   The lane of a simulated store, as used in tests, holds no block.
- * - `process.exit()` on the store's thread closes a parked block and waits for the WAL.
+ * - `process.exit()` on the store's thread closes a parked block, and waits briefly for its write.
  *
  * `RingProducer` closes a block earlier if it is full, its slot is sealed, its tick makes many calls, or an idle WAL
- * worker can start on it (`offer`). The WAL worker closes a block that is parked at two of its checks in a row. So no
- * block is parked while the store has yet to check that no other store writes to its replica: blocks are then closed,
- * and withheld from the worker. A diskless lane has no `BlockCloser`, so its blocks close only when they are full or
- * their slot is sealed.
+ * worker can start on it (`offer`). The WAL worker closes a block that is parked at two of its checks in a row. A store
+ * with a replica must not write its WAL until it has checked that no other store writes to that replica. Until then,
+ * its blocks are closed instead of parked, and are withheld from the worker. A diskless lane has no `BlockCloser`, so
+ * its blocks close only when they are full or their slot is sealed.
  */
 import { atExit } from '../base/at-exit.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';

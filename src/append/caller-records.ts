@@ -1,8 +1,8 @@
 /**
  * Reads the list that a caller gave to `appendMany`, once and before any state changes. Reading a record object can run
  * a getter or a proxy, which may itself append or overwrite a buffer. So a list with such objects is staged as it is
- * read, which is cheaper than checking each record for getters. Plain strings and buffers run no user code, and go
- * straight into the ring.
+ * read, which is cheaper than checking each record for getters. An iterable that is not an array is staged too. An
+ * ordinary array of only strings and plain buffers runs no user code, and is not staged.
  *
  * Likewise, a single `append` encodes its key and headers, which may have getters, before it touches the ring.
  *

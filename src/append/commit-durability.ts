@@ -29,8 +29,8 @@ export type RunOutcome = ({ readonly shift: number } | { readonly refused: Millr
 };
 
 /**
- * The outcomes of each stream's runs, by stream id and in offset order. Runs of deleted streams and of refused batches
- * are left out.
+ * The outcomes of each stream's runs, by stream id and in offset order. The runs of refused batches are left out, and
+ * normally so are those of deleted streams.
  */
 export type RunOutcomes = ReadonlyMap<number, readonly RunOutcome[]>;
 

@@ -4,7 +4,7 @@
  *
  * `WalDurability` waits with `Atomics.waitAsync` on the counter of durable blocks that the WAL worker keeps in shared
  * memory. Such a wait does not keep a process alive, so the lane tells its owner while appends are pending, and the
- * owner keeps the process alive for that time by calling `ref()` on the WAL worker.
+ * owner keeps the process alive for that time.
  */
 import { nextTick } from '../base/event-loop.ts';
 import type { LaneWords } from '../ring/lane-words.ts';
@@ -39,8 +39,9 @@ export interface Durability {
   /** Log position up to which everything is durable. */
   readonly durableEnd: number;
   /**
-   * Registers an append whose last byte is in the open block, and resolves with its first offset once it is durable. If
-   * its offsets turn out not to be consecutive, `splits` is filled, in order, before that.
+   * Registers an append whose last byte is in the open block, and resolves with its first offset once it is durable.
+   * With a WAL, that is `offset`. In a diskless store, it is the offset that the commit assigned, or `DUPLICATE`. If
+   * the append's offsets turn out not to be consecutive, `splits` is filled, in order, before that.
    */
   add(streamId: number, offset: number, splits?: GroupSplit[]): Promise<number>;
   /** Like `add`, for an append that already has a promise. */
@@ -65,7 +66,7 @@ export interface Durability {
 export interface DurabilityObserver {
   /** Called when more of the log is durable, and after a failure. */
   durable(): void;
-  /** Reports whether any append waits to become durable. */
+  /** Reports whether any append waits to become durable. With a WAL, an append counts once its block is closed. */
   waiting(waits: boolean): void;
   /**
    * Returns a promise if callers must be slowed down to save memory. The acknowledgements of a finished WAL write then

@@ -1,10 +1,12 @@
 /**
- * Adds a lane's records to the indexes of the store's feeds. A feed's *index* is a hidden stream. An *entry* in it
- * points at consecutive records of one stream, and a *page* is a frame of the index that holds entries.
+ * Adds a lane's records to the indexes of the store's feeds. Only the store's own lane in a store with a WAL has feeds.
+ * A feed's *index* is a hidden stream. An *entry* in it points at consecutive records of one stream, and a *page* is a
+ * frame of the index that holds entries.
  *
  * The tap notes an entry for each frame of a stream that is in a feed, and ends each block with the pages for that
  * block's records. So a crash keeps both the records and their entries or neither, and a feed's positions follow the
- * order of the log.
+ * order of the log. The exception is a new feed, whose pages are written later while its older records are being
+ * indexed (`isDeferred`).
  */
 import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';

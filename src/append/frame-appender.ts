@@ -1,7 +1,9 @@
 /**
  * Writes records into the ring as frames. Consecutive records of one stream share a frame, so a record costs a header
  * of 12 bytes and no entry in the memtable. A record of another stream or publisher, a distant timestamp or a full
- * frame starts the next frame. The frame that takes records is *open*, and its header is written when it ends.
+ * frame starts the next frame, and so does a new tick or block. The frame that takes records is *open*, and its header
+ * is written when it ends. For these methods, the ring also counts as *full* once a drain of the queue has reached its
+ * limit for one turn of the event loop.
  *
  * Encoding a string takes a native call of about 70 ns, or 2 ns for each character in JavaScript, and a key, two
  * headers and a value are six strings. So `join` collects up to 64 short text records, which are then called *joined*,
@@ -46,7 +48,7 @@ export interface WritableStreamState {
   maxAge?: number | undefined;
   /**
    * Whether the stream has `compression: 'lz4'`, which asks for small chunks. A chunk holds whole frames, so the frames
-   * must be small too.
+   * must be small too. An atomic batch clears this while it is placed.
    */
   hasSmallFrames?: boolean;
   /** Offset of the next record. */
@@ -57,13 +59,13 @@ export interface WritableStreamState {
    */
   unconfirmedRecords?: number;
   epoch: number;
-  /** User bytes appended since the store was opened. */
+  /** User bytes appended since the stream was last opened. */
   userBytes: number;
-  /** Bytes of tracking frames and publishers' tags appended since the store was opened. */
+  /** Bytes of tracking frames and publishers' tags appended since the stream was last opened. */
   trackingBytes: number;
   /**
-   * Whether the stream's open frame has taken a second record, so that more are likely to follow, and the next record
-   * made of strings is worth passing to `join`.
+   * A hint that the next record made of strings is worth passing to `join`. It is set when the stream's open frame
+   * takes a second record, because more are then likely to follow, but not during the pause of `UNJOINED_FRAMES`.
    */
   joinsText?: boolean;
 }
@@ -160,7 +162,7 @@ export class FrameAppender {
 
   /**
    * Writes the stream's next record. `room` is an upper bound on the bytes of `value`. With a `publisher`, the record
-   * gets that tag's `publishingId`. Returns false, with nothing changed, if the ring is full.
+   * gets that tag's `publishingId`. Returns false, without writing the record, if the ring is full.
    */
   append(
     stream: WritableStreamState,
@@ -266,8 +268,8 @@ export class FrameAppender {
   }
 
   /**
-   * Writes values from `index` on as the stream's next records, as many as go into one frame. Returns how many; 0, with
-   * nothing changed, when the ring is full.
+   * Writes values from `index` on as the stream's next records, as many as go into one frame. Returns how many it
+   * wrote, which is 0 if the ring is full.
    */
   appendRanges(stream: WritableStreamState, values: ValueRanges, index: number, timestamp: number): number {
     const { ranges, memory } = values;
@@ -276,7 +278,7 @@ export class FrameAppender {
     if (!this.#enter(stream, needed, timestamp, undefined)) return 0;
     const at = this.#end;
     const room = Math.min(this.#fullAt - at, this.#producer.room);
-    // A record that exceeds the usual size of a frame is written alone, by `#write`.
+    // A record that would take the frame beyond its usual size is written by `#write`, without further records.
     const encoded =
       needed > room
         ? undefined
@@ -291,9 +293,9 @@ export class FrameAppender {
   }
 
   /**
-   * Copies up to `most` staged records into one frame, and moves the cursor past them. Returns how many it copied, or
-   * 0, with nothing changed, if the ring is full. The records' timestamps are in `times` from `index` on, where `NaN`
-   * means `now`. With a `publisher`, their ids count up from the tag's `publishingId`.
+   * Copies up to `most` staged records into one frame, and moves the cursor past them. Returns how many it copied,
+   * which is 0 if the ring is full. The records' timestamps are in `times` from `index` on, where `NaN` means `now`.
+   * With a `publisher`, their ids count up from the tag's `publishingId`.
    */
   appendStaged(
     stream: WritableStreamState,
@@ -356,8 +358,8 @@ export class FrameAppender {
   }
 
   /**
-   * Writes a frame without records: tracking, or a truncation. `content` follows its header. Returns false, with
-   * nothing changed, when the ring is full.
+   * Writes a frame without records: tracking, or a truncation. `content` follows its header. Returns false, without
+   * writing the frame, if the ring is full.
    */
   appendControl(
     stream: WritableStreamState,
@@ -402,7 +404,7 @@ export class FrameAppender {
 
   /**
    * Completes the open frame because its block is about to be closed or parked. If the block is parked, the next append
-   * reopens the frame, unless `finish` is called first.
+   * may reopen the frame, unless `finish` is called first.
    */
   suspend(): void {
     this.#suspended = this.#stream;
@@ -410,8 +412,9 @@ export class FrameAppender {
   }
 
   /**
-   * Reopens the suspended frame, and takes back the feed entries that were written after it. The calls of one tick can
-   * thus share a frame although the block is parked between them.
+   * Reopens the suspended frame, and takes back the feed entries that were written after it. It does neither if the
+   * block has been closed or the entries cannot be taken back. The calls of one tick can thus share a frame although
+   * the block is parked between them.
    */
   #reopen(): void {
     const stream = this.#suspended;

@@ -166,9 +166,9 @@ export function stagedBatchBytes(records: StagedRecords, context: GroupContext):
  * that the previous frame is full.
  */
 export function withFrames(bytes: number, extraFrames: number, context: GroupContext): number {
-  // Normally, two neighbouring frames together exceed `FRAME_BYTES_TARGET`. A stream with LZ4 compression has smaller
-  // frames, but fills each to a quarter of that. So there are at most four frames for each `FRAME_BYTES_TARGET` of
-  // records.
+  // Normally, two neighbouring frames together exceed `FRAME_BYTES_TARGET`. A stream with `compression: 'lz4'` has
+  // smaller frames, but fills each to a quarter of that. So there are at most four frames for each `FRAME_BYTES_TARGET`
+  // of records.
   const frames = 2 + Math.ceil((4 * bytes) / FRAME_BYTES_TARGET) + extraFrames;
   return bytes + frames * frameOverhead(context);
 }

@@ -22,8 +22,8 @@ export interface LaneOptions {
   readonly ring: SharedArrayBuffer;
   readonly geometry: RingGeometry;
   /**
-   * The bytes at which a slot is normally full. In a diskless store, only a large atomic batch uses more of the slot.
-   * Defaults to `geometry.slotBytes`.
+   * The bytes at which a slot is normally full. In a diskless store, the slot is larger, and the rest is used only by a
+   * large append or batch that must lie in one block. Defaults to `geometry.slotBytes`.
    */
   readonly usualSlotBytes?: number;
   readonly identity: LaneIdentity;
@@ -41,7 +41,7 @@ export interface LaneOptions {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly maxRecordBytes: number;
-  /** Bytes of appends that may wait for a full ring. */
+  /** The limit on the bytes of appends that wait for room in the ring. `QueueBound` says when it may be exceeded. */
   readonly maxQueuedBytes: number;
   readonly policy: SealPolicy;
   /**
@@ -63,7 +63,7 @@ export interface LaneOptions {
 
 /** What a lane tells its owner. */
 export interface LaneObserver {
-  /** Called when a slot generation has been sealed. The owner must flush it. */
+  /** Called when a slot generation has been sealed. The owner must flush it, or hold it back for the next one. */
   sealed(slot: SealedSlot, reason: FlushReason): void;
   /**
    * Called when the owner must flush the slot generation that it holds back, although no second one has been sealed.
@@ -74,7 +74,7 @@ export interface LaneObserver {
    * less often.
    */
   extended?(): void;
-  /** Called when more of the log is durable, so that followers can read on. */
+  /** Called when more of the log is durable, so that followers can read on, and after a failure. */
   durable(): void;
   /** Reports whether any append is pending. The owner must keep the process alive for that time. */
   pending(waiting: boolean): void;

@@ -1,7 +1,7 @@
 /**
- * A single append that waits for room in the ring. When flushes are the bottleneck, every append waits, so each must be
- * cheap: it is one object, without closures. It also shares the times of its `Tick` with other appends, because V8
- * would allocate a heap object for each time that an append stored itself.
+ * A single append, without a publisher or an abort signal, that waits for room in the ring. When flushes are the
+ * bottleneck, every append waits, so each must be cheap: it is one object, without closures. It also shares the times
+ * of its `Tick` with other appends, because V8 would allocate a heap object for each time that an append stored itself.
  */
 import type { WritableStreamState } from './frame-appender.ts';
 import type { StagingChunk, StagingCursor } from './staging-arena.ts';

@@ -28,14 +28,20 @@ import {
 import { StagedRecords } from './staged-records.ts';
 import { seek, type StagingArena, type StagingCursor } from './staging-arena.ts';
 
-/** An `appendMany` with up to this many user bytes is atomic, if a slot can hold it. */
+/**
+ * An `appendMany` with up to this many user bytes is atomic, if a slot can hold it. `RangesGroup` has a limit of its
+ * own, which also counts the framing.
+ */
 const ATOMIC_USER_BYTES_MAX: number = MIB;
 
 /** The room that a group needs in the ring. */
 export interface GroupRoom extends Pick<GroupSize, 'oldest'> {
   /** An upper bound of the bytes that the records take as frames. */
   readonly bytes: number;
-  /** Whether the group is *atomic*: its records enter the log in one block, so that a crash keeps all or none. */
+  /**
+   * Whether the group is *atomic*: its records enter the log in one block, so that a crash keeps all or none. It is
+   * still divided if its feed entries make it exceed the largest block (`FeedTap.keepsWhole`).
+   */
   readonly isAtomic: boolean;
 }
 
@@ -175,8 +181,8 @@ class StagedGroup implements RecordGroup {
       let most = length - index;
       if (published !== undefined) {
         const first = (published.tag.publishingId = published.publishingIds[index] as number);
-        // `placed` reports several records only if their ids are consecutive, because a shared store works out the ids
-        // of the earlier ones from the last id and the count. So records whose ids have gaps are placed one by one.
+        // `placed` reports several records only if their ids are consecutive, because a diskless store works out the
+        // ids of the earlier ones from the last id and the count. So records whose ids have gaps are placed one by one.
         if (published.publishingIds[length - 1] !== first + most - 1) most = 1;
       }
       seek(cursor, this.#heldFrom !== undefined);

@@ -1,8 +1,9 @@
 /**
  * One acknowledgement for several single appends of publishers. With a WAL, the records of one block become durable or
- * fail together, so they can share it. Each append then allocates only the promise that its caller gets.
+ * fail together, so they can share it. In a diskless store, only the records of one frame do. Each append then
+ * allocates only the promise that its caller gets.
  *
- * A *lane offset* is the stream's next offset at the time of the call. The *stored* offset differs from it if the
+ * A *lane offset* is the stream's next offset at the time of the call. The *stored* offset may differ from it if the
  * record had to wait in the queue, or if the coordinator of a diskless store assigns the offsets.
  */
 import { type GroupSplit, isDuplicate, offsetAt } from './durability.ts';
@@ -22,8 +23,9 @@ interface Answer {
 
 export class SharedAck {
   /**
-   * Resolves with the number to add to a lane offset to get the stored offset. Answers pass through this promise so
-   * that they take as many microtasks as those of a publisher's other calls, and so arrive in call order.
+   * Resolves with the number to add to a lane offset to get the stored offset, or with `DUPLICATE` if another process
+   * has already stored the first record. Answers pass through this promise so that they take as many microtasks as
+   * those of a publisher's other calls, and so arrive in call order.
    */
   readonly shift: Promise<number>;
   /**

@@ -1,8 +1,8 @@
 /**
  * A list of records that are encoded as in a frame, back to back and outside the JavaScript heap. They enter the ring
- * with one copy for each frame. The form is used for records parsed from lines of text or from a Kafka client's
- * request, and for records that must wait for room. Their memory is an *arena* (`StagingArena`), a chain of buffers
- * that is filled in order.
+ * with one copy for each frame. Examples are the record objects of an `appendMany`, records parsed from lines of text
+ * or from a Kafka client's request, and records that must wait for room. Their memory is an *arena* (`StagingArena`), a
+ * chain of buffers that is filled in order.
  */
 import { RECORD_HEADER_BYTES, recordBytes } from '../record/frame-format.ts';
 import type { FrameMemory } from '../record/frame-writer.ts';

@@ -28,8 +28,8 @@ export interface StagingCursor {
 
 const NO_MEMORY = new FrameMemory(new ArrayBuffer(0));
 /**
- * The buffers of freed chunks of full size. They are held weakly, so that they are reused under sustained load and
- * garbage-collected after it.
+ * The buffers of freed chunks of at least the *full size*, `CHUNK_BYTES`. They are held weakly, so that they are reused
+ * under sustained load and garbage-collected after it.
  */
 const spares: WeakRef<FrameMemory>[] = [];
 
@@ -43,8 +43,8 @@ export class StagingArena {
   readonly #chunkBytes: number;
 
   /**
-   * An arena for one call passes the size of its records as `expectedBytes`, which sizes the first chunk. If more
-   * records come, each new chunk doubles the arena, in steps of up to 256 KiB.
+   * No chunk is smaller than the lesser of the two arguments. An arena for one call passes the size of its records as
+   * `expectedBytes`. If that is small and more records come, the new chunks grow with the arena, up to 256 KiB.
    */
   constructor(expectedBytes: number = Infinity, chunkBytesMax: number = CHUNK_BYTES) {
     this.#chunkBytes = Math.min(expectedBytes, chunkBytesMax);
@@ -63,7 +63,10 @@ export class StagingArena {
     return keyLength + (value === null ? 0 : (tail.memory.words[at >>> 2] as number));
   }
 
-  /** Adds `bytes` to the last chunk, and returns that chunk. The caller must fill those bytes with whole records. */
+  /**
+   * Adds `bytes` to the last chunk, or to a new one if they do not fit, and returns that chunk. The caller must fill
+   * those bytes with whole records.
+   */
   extend(bytes: number): StagingChunk {
     const tail = this.#reserve(bytes);
     tail.end += bytes;
