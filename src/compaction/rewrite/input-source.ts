@@ -1,7 +1,7 @@
 /**
  * Reads one input object from front to back in *windows*, which are ranges of bytes that each hold whole runs and are
- * read with one request. The next window is requested before the current one is used up. Runs that are larger than a
- * window do not come through here: `ParentReader` reads them directly.
+ * read with one request. If there is memory for it, the next window is requested before the current one is used up.
+ * Runs that are larger than a window do not come through here: `ParentReader` reads them directly.
  */
 import { assert, required } from '../../base/assert.ts';
 import { alignUp, PAGE_BYTES } from '../../base/bytes.ts';
@@ -163,8 +163,9 @@ export class InputSource implements SegmentSource {
   }
 
   /**
-   * Notes that the bytes before `end` will not be needed again. If that finishes the current window, its memory is
-   * released and the next window is requested. That read then proceeds while the job works on its other inputs.
+   * Notes that the bytes before `end` will not be needed again. If that finishes the current window and another
+   * follows, its memory is released and the next window is requested. That read then proceeds while the job works on
+   * its other inputs.
    */
   done(end: number): void {
     const window = this.#window;

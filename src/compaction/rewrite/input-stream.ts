@@ -1,7 +1,7 @@
 /**
- * Streams one input object from front to back with a single request, whatever its size. Only the pieces that the job is
- * working on are in memory, and later bytes wait in the connection until they are needed. In this file, a stream is
- * such a flow of bytes, not a stream of records.
+ * Streams one input object from front to back with a single request, whatever its size. Only skipping a large gap takes
+ * another. Only the pieces that the job is working on are in memory, and later bytes wait in the connection until they
+ * are needed. In this file, a stream is such a flow of bytes, not a stream of records.
  */
 import { assert, required } from '../../base/assert.ts';
 import type { SpareMemory } from '../../base/spare-memory.ts';

@@ -1,10 +1,10 @@
 /**
  * Plans the *windows* of a job's inputs: the ranges of bytes that the executor reads with one request each. Pure.
- * Objects in a directory are always read this way. On S3, an input is usually read with a single request instead, as
- * `job-memory.ts` decides.
+ * Objects in a directory are read this way, except for runs that are larger than a window. On S3, an input is usually
+ * read with a single request instead, as `job-memory.ts` decides.
  *
- * Large reads are faster, so windows are as large as the job's memory allows, and small inputs are read whole. A window
- * ends where a run ends, so no run spans two windows.
+ * Large reads are faster, so windows are as large as the job's memory allows, and small inputs are read whole unless
+ * they are mostly dead. A window ends where a run ends, so no run spans two windows.
  */
 import { KIB } from '../../limits/limits.ts';
 import type { LayoutOutputs } from './layout.ts';

@@ -2,16 +2,17 @@
  * Plans how a job divides its memory, how it reads its inputs, and in which order it writes its outputs. Pure. The
  * executor follows the plan, and the simulation in `bench/sim` counts requests by it.
  *
- * An input is read in one of three ways: in *windows*, which are large ranges that hold many runs; *streamed*, with one
- * request for the whole input; or with requests for each run. A run whose record keys or tracking the job needs is read
- * twice: it is first *read ahead* for those, and later read again to be copied.
+ * An input is read in one of three ways: in *windows*, which are large ranges that hold many runs; *streamed*, normally
+ * with one request for the whole input; or with requests for each run. A run whose record keys or tracking the job
+ * needs is read at least twice: it is first *read ahead* for those, and later read again to be copied.
  *
  * In a directory, requests cost nothing, so inputs are read in windows and all outputs are written at once. S3 charges
  * for each request, above all for each PUT of a multipart upload, and an upload needs a buffer of at least 5 MiB. So
  * there a job writes a few outputs at a time, in *waves*, and buffers each output whole if it can. It streams the
  * inputs again for each wave, which is cheaper than uploading with many small PUTs. A job with many small runs may use
  * windows on S3 too, if streaming needs too much memory or too many connections, or if reading ahead would take a
- * request for each run. `planJob` prices the possible plans, and takes the cheapest that fits.
+ * request for each run. `planJob` prices the possible plans, and takes the cheapest that fits. It turns to the smaller
+ * hash table for record keys only if no plan fits with the larger.
  *
  * Rejected designs:
  * - Keeping all outputs open, and reading the inputs in the small ranges that then fit, doubles the cost on S3.
@@ -32,7 +33,8 @@ import { inputsAtOnce, openAtOnce } from './schedule.ts';
 import { cleanBytesOf } from '../common/sizes.ts';
 
 /**
- * The size of each request for a run that is larger than its input's window. Two such reads are in memory at a time.
+ * The size of each request for a run that is larger than its input's window, in a directory and in a job with at least
+ * `ROOMY_JOB_BYTES`. Two such reads are in memory at a time.
  */
 export const RUN_READ_BYTES: number = 4 * MIB;
 /** The size of the pieces in which a streamed input is read. Two are in memory at a time. */
@@ -52,7 +54,10 @@ const MORE_STREAM_BYTES: number = 2 * STREAM_READ_BYTES;
  */
 const OUTPUT_BYTES: number = 2 * MIB;
 const HELD_OUTPUT_BYTES: number = 256 * KIB;
-/** The size of each request for a run that is read ahead. Two such reads are in memory at a time. */
+/**
+ * The size of each request for a run that is read by itself, whether ahead or to be copied, on S3 or in a job with less
+ * than `ROOMY_JOB_BYTES`. Two such reads are in memory at a time.
+ */
 export const AHEAD_READ_BYTES: number = MIB;
 /**
  * The memory for chunks that are being built, the heap, and buffers that await garbage collection. It was measured as
@@ -60,14 +65,14 @@ export const AHEAD_READ_BYTES: number = MIB;
  */
 const REST_BYTES: number = 24 * MIB;
 /**
- * The additional memory for each input run, on the store's thread and the job's together, which was measured too. The
- * windows get that much less. That does little harm: a job with many runs has small ones, so even a smaller window
- * holds thousands of them.
+ * The additional memory for each input run, on the store's thread and the job's together, which was measured too. Only
+ * the plan for a directory counts it, and its windows get that much less. That does little harm: a job with many runs
+ * has small ones, so even a smaller window holds thousands of them.
  */
 const RUN_BYTES = 384;
 /**
- * A job with less memory than this compares record keys in the smaller of two hash tables, and reads large runs in
- * smaller requests. A job has so little only if the user has set a low limit on the store's total memory.
+ * In a directory, a job with less memory than this compares record keys in the smaller of two hash tables, and reads
+ * large runs in smaller requests. A job has so little only if the user has set a low limit on the store's total memory.
  */
 export const ROOMY_JOB_BYTES: number = 48 * MIB;
 const WINDOWS_BYTES_MIN: number = 4 * MIB;
@@ -111,10 +116,12 @@ export interface Wave<Input> {
   /** The indexes of these outputs in the layout. */
   readonly outputs: readonly number[];
   readonly inputs: readonly PlannedInput<Input>[];
-  /** All the memory that the job uses during this wave, apart from its largest single chunk. */
+  /**
+   * The memory that is planned for this wave, without its largest chunk. In a directory, it is simply the job's limit.
+   */
   readonly heldBytes: number;
   readonly reading: 'windows' | 'streams' | 'runs';
-  /** Whether all inputs are needed at the same time, so that their first requests are sent together. */
+  /** Whether the requests for streamed inputs are all sent at the start, because all are needed at the same time. */
   readonly together: boolean;
   readonly windows: WindowsPlan | undefined;
   /** The number of runs that are read ahead. It is counted only where requests cost money. */
@@ -191,8 +198,8 @@ export function planJob<Input extends CommittedInput>(
 
 /**
  * Returns the plan that needs the least memory, with which a job runs rather than fail if no plan fits. Outputs share a
- * wave only if their keys are compared together, and each upload gets the smallest buffer that it works with, `least`,
- * even if that exceeds `memoryBytes`.
+ * wave only if their keys are compared together, and each upload gets at least the smallest buffer that it works with,
+ * `least`, even if that exceeds `memoryBytes`.
  */
 function leastWaves<Input extends CommittedInput>(
   layout: LayoutOutputs,
@@ -237,8 +244,8 @@ function windowedWave<Input extends CommittedInput>(
 }
 
 /**
- * Returns the memory that is left for windows. `others` is what the keys and the input runs take. Nothing is set aside
- * for the job's largest chunk, by whose size it may exceed `memoryBytes`.
+ * Returns the memory that is left for windows, but at least `WINDOWS_BYTES_MIN`. `others` is what the keys and the
+ * input runs take. Nothing is set aside for the job's largest chunk, by whose size it may exceed `memoryBytes`.
  */
 export function windowsBytesOf(memoryBytes: number, outputs: number, others: number): number {
   const taken = 2 * RUN_READ_BYTES + OUTPUT_BYTES * outputs + REST_BYTES + others;
@@ -303,7 +310,8 @@ function heldWave<Input extends CommittedInput>(
 
 /**
  * Returns, for each group, the bytes that each of its writers may buffer. Writers get room for a whole output as far as
- * the budget allows, starting with the smallest outputs.
+ * the budget allows, starting with the smallest outputs. Returns `undefined` if the budget cannot give each open writer
+ * `least`.
  */
 function shareWriters(groups: readonly Group[], budget: number, least: number): number[] | undefined {
   const shares = groups.map(() => 0);
@@ -334,7 +342,9 @@ function costOf<Input extends CommittedInput>(wave: Wave<Input>, single: number)
   return cost;
 }
 
-/** Counts the GETs of a wave, without those for reading ahead and for checking each input's footer checksum. */
+/**
+ * Estimates the GETs of a wave on S3, without those for reading ahead and for checking each input's footer checksum.
+ */
 export function readRequests<Input extends CommittedInput>({ reading, inputs }: Wave<Input>): number {
   if (reading === 'streams') return inputs.length;
   let gets = 0;
@@ -345,7 +355,7 @@ export function readRequests<Input extends CommittedInput>({ reading, inputs }: 
   return gets;
 }
 
-/** Returns the bytes from the first live byte to the last, all of which are read if the input is streamed. */
+/** Returns the bytes from the first live byte to the last. A streamed input reads them all, except for large gaps. */
 export function spanOf(live: readonly ByteRange[]): number {
   const [first] = live;
   const last = live.at(-1);

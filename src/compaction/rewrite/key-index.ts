@@ -1,6 +1,6 @@
 /**
  * A hash table of fixed size that finds the latest record of each key. Records are identified by their *ordinal*, which
- * is their number among the stream's records in the job.
+ * is their number among the stream's records whose keys the job compares.
  *
  * The table holds the keys of a range of hashes. When it is full, it gives up the upper half of that range. Those keys
  * go to a temporary file, the *spill*, or are handled in another pass over the records.
@@ -96,8 +96,9 @@ export class KeyIndex {
 
   /**
    * Notes that the record `ordinal` has this key, and returns the ordinal of the key's previous record. It returns -1
-   * if there is none, or if the key belongs to another pass. It returns `undefined` if the table is full and its range
-   * has shrunk to a single hash, which takes a whole table of keys that collide.
+   * if there is none, or if the key's hash is outside the current range. A key above the range goes to `overflow`, if
+   * `begin` was given one. It returns `undefined` if the table is full and its range has shrunk to a single hash, which
+   * takes a whole table of keys that collide.
    */
   put(key: Uint8Array, ordinal: number): number | undefined {
     const hash = this.#hash(key);

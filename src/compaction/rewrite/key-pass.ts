@@ -39,7 +39,7 @@ export type StreamSelectionOptions = Pick<KeySelectionOptions, 'index' | 'spill'
 export interface StreamSelection extends Selection {
   /** The output runs that still hold a tombstone, which a later job must drop. */
   readonly withTombstones: ReadonlySet<LayoutRun>;
-  /** The offset of the last tombstone that has expired. */
+  /** The offset of the last tombstone that is dropped because it has expired. */
   readonly lastExpired: number | undefined;
 }
 

@@ -4,7 +4,7 @@
  * One pass over the records puts their keys into an *index*, a hash table of fixed size. When it fills up, it keeps
  * only the keys in a narrower range of hashes. The others go to a temporary file, the *spill*, and are read back from
  * there. Without a spill, the records are read again for each range of hashes that fits the index. A last pass drops
- * the expired tombstones.
+ * each expired tombstone whose key is sure to have no older record left.
  *
  * A key is *unplaced* if the index is full of keys with the very same hash, so that no narrower range can help.
  */
@@ -14,14 +14,17 @@ import { type KeySpill, partitionEnd } from './key-spill.ts';
 
 /** A record with a key. A pass reuses the same object for all records. */
 export interface KeyedRecord {
-  /** The record's number among all records of the stream's runs in the job, including trimmed and truncated ones. */
+  /**
+   * The record's number among all records of the stream's runs whose keys are compared, including trimmed and truncated
+   * ones.
+   */
   readonly ordinal: number;
   readonly key: Uint8Array;
   readonly isTombstone: boolean;
   readonly timestamp: number;
   /**
-   * When an earlier job that dropped the older records of this key was committed, or `Infinity` if none is known. A
-   * tombstone expires `tombstoneRetention` after that.
+   * For a tombstone, the commit time of the earlier key compaction that first kept it in a compacted object, or
+   * `Infinity` if there was none. It expires `tombstoneRetention` after that.
    */
   readonly compactedAt: number;
 }
@@ -33,14 +36,14 @@ export interface KeySelectionOptions {
   readonly index: KeyIndex;
   /** The spill must be empty, and `selectLatest` closes it. */
   readonly spill?: KeySpill | undefined;
-  /** The number of records in the stream's runs in the job. */
+  /** The number of records in the stream's runs whose keys are compared. */
   readonly records: number;
   /** For the records below this ordinal, no older record of their key exists outside the job. */
   readonly completeUpTo: number;
   /** The coordinator's time when the job began. */
   readonly now: number;
   readonly tombstoneRetention: number;
-  /** Called during a pass for each tombstone that is left for a later job. */
+  /** Called during a pass for each tombstone that is left for a later job. It is not called if any key is unplaced. */
   readonly onTombstoneKept?: (record: KeyedRecord) => void;
   /** Called during a pass for each tombstone that is dropped because it has expired. */
   readonly onTombstoneExpired?: () => void;
@@ -93,8 +96,9 @@ export async function selectLatest(pass: KeyedPass, options: KeySelectionOptions
 }
 
 /**
- * Whether `tombstoneRetention` has passed since the tombstone's `compactedAt`. A tombstone whose own timestamp lies
- * within the last `tombstoneRetention` has not expired, in case the clock was behind at `compactedAt`.
+ * Whether `tombstoneRetention` has passed since the tombstone's `compactedAt`, which counts as `now` if it is later. A
+ * tombstone whose own timestamp lies within the last `tombstoneRetention` has not expired, in case the clock was behind
+ * at `compactedAt`.
  */
 function hasExpired(
   { compactedAt, timestamp }: KeyedRecord,

@@ -4,8 +4,8 @@
  * inputs are read only once for their keys. Without a spill, the *fallback* is to read the inputs again for each range
  * of hashes that fits the index, in a time that grows with the square of the number of keys.
  *
- * The file is unlinked before the first write, so no key outlives the process. An I/O error only closes the spill, and
- * the job goes on with the fallback.
+ * The file is unlinked before the first write, so not even a crash leaves a file of keys behind. An I/O error only
+ * closes the spill, and the job goes on with the fallback.
  *
  * A partition is a chain of blocks, of which the last stays in memory.
  * Block: checksum u64, next block u32, used bytes u32, entries.

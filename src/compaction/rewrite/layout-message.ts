@@ -79,8 +79,8 @@ function serializeParent(numbers: Float64Array, at: number, parent: LayoutParent
 }
 
 /**
- * Restores a layout. A run's `parents` are decoded anew on each access, so that the executor's heap holds only those of
- * one run at a time.
+ * Restores a layout. A run's `parents` are decoded anew on each access, so that the executor's heap need not hold those
+ * of all runs at once.
  */
 export function deserializeLayout(serialized: SerializedLayout): LayoutOutputs {
   return {

@@ -94,8 +94,9 @@ export interface PlacedParent extends Generation {
   readonly stretch: number;
   /**
    * Set if `minLag` holds the run back from key compaction. Time is divided into spans of equal length, and this is the
-   * end of the span of the run's newest timestamp. Parents with different values are not joined, so that young records
-   * do not keep old ones from becoming ripe.
+   * end of the span of the run's newest timestamp, or the previous run's value if that is later. It is 0 if the run is
+   * held back only because an earlier step of a sweep found unripe records. Parents with different values are not
+   * joined, so that young records do not keep old ones from becoming ripe.
    */
   readonly period?: number;
 }
@@ -104,7 +105,10 @@ export interface PlacedParent extends Generation {
 export interface StreamParents {
   readonly streamId: number;
   readonly compression: ChunkForm;
-  /** Whether this is a hidden stream. Such a stream is never packed. Default false. */
+  /**
+   * Whether this is a hidden stream. Its chunks are never packed, but its runs may share an output with packed ones.
+   * Default false.
+   */
   readonly isHidden?: boolean;
   /** The stream's log start. */
   readonly firstOffset: number;

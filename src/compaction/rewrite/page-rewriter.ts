@@ -1,5 +1,5 @@
 /**
- * Copies the index of a feed into one output run, and replaces its *dead* entries, whose records are gone, by gaps.
+ * Copies runs of a feed's index into one output run, and replaces its *dead* entries, whose records are gone, by gaps.
  * Runs on a worker thread.
  *
  * An entry maps consecutive positions of the feed to records of one stream. A *page* is a record of the index that
@@ -88,7 +88,10 @@ export class PageRewriter {
     return chunks;
   }
 
-  /** Writes the gaps at the end of the run. Returns the number of chunks that it wrote. */
+  /**
+   * Writes the gaps at the end of the run, except a final lost gap, because positions that no page covers count as
+   * lost. Returns the number of chunks that it wrote.
+   */
   finish(): Promise<number> {
     if (this.#lost?.to === this.#position) this.#position = this.#lost.to = this.#lost.from;
     this.#addGaps();

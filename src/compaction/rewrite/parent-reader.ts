@@ -2,8 +2,9 @@
  * Reads input runs chunk by chunk, verifies their checksums, and checks them against the coordinator's metadata.
  *
  * A job writes its outputs in one or more *waves*, each of which is a pass over the inputs. The wave's plan says how an
- * input is read: in *windows*, which are large ranges that hold many runs, or *streamed*, from front to back with a
- * single request. A run that is in no window and no streamed input is read with requests of its own.
+ * input is read: in *windows*, which are large ranges that hold many runs, or *streamed*, from front to back and
+ * normally with a single request. A run that is in no window and no streamed input is read with requests of its own,
+ * and so is a run of a streamed input that is read only for its keys or tracking.
  */
 import { SpareMemory } from '../../base/spare-memory.ts';
 import { MillraceError } from '../../errors/millrace-error.ts';

@@ -2,9 +2,10 @@
  * The executor, which writes the outputs of every kind of job. It goes through the job's streams in order, run by run,
  * and writes each run to the output that the layout names. Runs on a worker thread.
  *
- * `job-memory.ts` divides the outputs into *waves*, each of which is written in one pass over the inputs. That keeps
- * the memory within the job's limit, whatever the job's size. The limit covers buffers for each input and each open
- * output, and the record keys of one stream. A job may exceed it by the size of its largest chunk.
+ * `job-memory.ts` divides the outputs into *waves*, each of which is written in one pass over the inputs. In a
+ * directory, there is only one wave. The job's memory limit covers buffers for each input and each open output, and the
+ * record keys of one stream. A job may exceed it by the size of its largest chunk, and by more if even the smallest
+ * buffers do not fit.
  */
 import { tmpdir } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
@@ -38,8 +39,8 @@ export interface RewriteEnvironment {
   readonly random: Random;
   readonly sleep: Sleep;
   /**
-   * Provides the temporary file for the keys that do not fit in memory. Without it, the job reads a stream's records
-   * several times, and compares a share of the keys each time.
+   * Provides the temporary file for the keys that do not fit in memory. Without it, the job reads the records of a
+   * stream with that many keys several times, and compares a share of the keys each time.
    */
   readonly fileSystem?: FileSystem;
   /**

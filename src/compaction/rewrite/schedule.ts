@@ -1,6 +1,7 @@
 /**
  * The order in which a job writes its runs, and how many inputs and outputs that keeps open at once. Pure. The executor
- * follows this order, and `job-memory.ts` uses it to work out how much memory the job needs.
+ * follows this order in each pass over the inputs, and `job-memory.ts` uses it to work out how much memory the job
+ * needs.
  */
 import { required } from '../../base/assert.ts';
 import type { LayoutOutput, LayoutRun } from './layout.ts';
