@@ -39,7 +39,10 @@ export function prefixOf(options: FeedOptions): string | undefined {
   return prefix;
 }
 
-/** Refuses a prefix that ends in `*`, because the feed would stay empty. Only new feeds are checked. */
+/**
+ * Refuses a prefix that ends in `*`, because it is probably meant as a pattern, and would match no stream. Only new
+ * feeds are checked.
+ */
 export function refusePattern(prefix: string): void {
   if (!prefix.endsWith('*')) return;
   const [given, meant] = [prefix, prefix.replace(/\*+$/, '')].map((text) => JSON.stringify(text));
@@ -53,8 +56,8 @@ export function checkSamePrefix(feed: FeedDescription, prefix: string = feed.pre
 }
 
 /**
- * Throws if the new feed would exceed the limit for the store or for one stream. A stream can be in seven feeds because
- * the largest record leaves room for only seven pages in its slot of the ring.
+ * Throws if the new feed would exceed the limit for the store or for one stream. A stream can be in at most seven
+ * feeds, because the largest record leaves room for only seven pages in its slot of the ring.
  */
 export function checkRoomForFeed(
   existing: readonly Pick<FeedDescription, 'prefix'>[],

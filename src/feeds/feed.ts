@@ -7,11 +7,11 @@
  * Copying the records would make reads sequential, but would double the bytes written, and every removal would have to
  * find the copy.
  *
- * Writing (`index/`): with a WAL, the lane's *tap* notes an entry for each append to a feed's streams, and writes the
- * pages into the same *block* (unit of the WAL) as their records. A background indexer would lag, and would need the
- * commit order after flushes have discarded it. Without a WAL, offsets are unknown until the commit, so the coordinator
- * adds the pages to the feed's *journal*, a list that it stores itself. From there they later *move* into segments of
- * the index.
+ * Writing (`index/`): with a WAL, the lane's *tap* notes entries for the appends to a feed's streams, and writes the
+ * pages into the same *block* (unit of the WAL) as their records. Only while a feed is being declared are its pages
+ * written apart from the records. A background indexer would lag, and would need the commit order after flushes have
+ * discarded it. Without a WAL, offsets are unknown until the commit, so the coordinator adds the pages to the feed's
+ * *journal*, a list that it stores itself. From there they later *move* into segments of the index.
  *
  * A reader handles a *window* of many entries at once, to avoid a lookup and a request for each record:
  * 1. It plans the window (`reading/`). The window's positions outside gaps are numbered from 0 as *slots*, which are
@@ -24,9 +24,10 @@
  *    records lie outside these times.
  *
  * A position is *lost* if retention, a trim or the deletion of its stream has removed its record, and a reader that
- * passes it is told that it has *missed* the record. The gaps of key compaction and truncation are *quiet*: readers are
- * not told of them. The exception is a tombstone that has *expired*, which means that key compaction has dropped it for
- * its age. An *expiry marker* in the coordinator keeps its offset, so that consumers learn that they have missed a
+ * passes it has *missed* the record, unless the reader began at the oldest record after that removal. Consumers and
+ * readers that ask for it are told of missed records. The gaps of key compaction and truncation are *quiet*: readers
+ * are not told of them. The exception is a tombstone that has *expired*, which means that key compaction has dropped it
+ * for its age. An *expiry marker* in the coordinator keeps its offset, so that consumers learn that they have missed a
  * deletion. Later, `pruning/` turns *dead* entries, which have no record left, into gaps.
  *
  * Invariants: positions never change, readers see only durable positions, and an entry matches a record only if the
@@ -113,8 +114,9 @@ export class Feed {
 
   /**
    * @internal As `readBatches`, for the HTTP server and the function `consume`. `consumer` is the name by which the
-   * store's `overtaken` events refer to this reader, if `from` has no reference. `server` lets the HTTP server end a
-   * filtered read early, and continue a read of an earlier request.
+   * store's `overtaken` events refer to this reader, if `from` has no reference. Such a read emits these events only
+   * with `skipped` or `onTrimmed: 'error'`. `server` lets the HTTP server end a filtered read early, and continue a
+   * read of an earlier request.
    */
   readBatchesFor(
     consumer: string | undefined,
@@ -204,7 +206,8 @@ export class Feed {
   }
 
   /**
-   * @internal Whether `position` is lost. This takes a read, because nothing else tells lost positions from quiet gaps.
+   * @internal Whether `position`, or any other before the next record, is lost. This takes a read, because nothing else
+   * tells lost positions from quiet gaps.
    */
   async wasRemoved(position: number): Promise<boolean> {
     const reading = Array.fromAsync(this.read({ from: position, limit: 1, onTrimmed: 'error' }));

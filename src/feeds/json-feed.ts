@@ -34,8 +34,9 @@ interface JsonSource {
 }
 
 /**
- * The JSON view of a feed, by `feed.json<Order>()`. Values are parsed, not checked against the type. Reading a record
- * that is not JSON throws `ERR_MILLRACE_INVALID_ARGUMENT` with its position, stream and offset.
+ * The JSON view of a feed, by `feed.json<Order>()`. Values are parsed, not checked against the type. Unless `onInvalid`
+ * says otherwise, reading a record that is not JSON throws `ERR_MILLRACE_INVALID_ARGUMENT` with its position, stream
+ * and offset.
  */
 export class JsonFeed<T> {
   readonly #feed: JsonSource;

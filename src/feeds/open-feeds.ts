@@ -1,6 +1,6 @@
 /**
- * Declares, finds and deletes the feeds of a store, and tells the lane's tap which feeds to write pages for. With a
- * WAL, a feed is *unfinished* until the records that existed at its declaration are indexed. Users never see such a
+ * Declares, finds and deletes the feeds of a store. With a WAL, it also tells the lane's tap which feeds to write pages
+ * for, and a feed is *unfinished* until the records that existed at its declaration are indexed. Users never see such a
  * feed.
  */
 import type { WritableStreamState } from '../append/frame-appender.ts';
@@ -45,8 +45,8 @@ export class OpenFeeds {
   }
 
   /**
-   * Adds the stored feeds to the tap, and deletes unfinished ones. The store must await this before its first append.
-   * It reads no segment, so that an unreadable segment cannot prevent appends.
+   * If this process writes a WAL, adds the stored feeds to the tap, and deletes unfinished ones. The store must await
+   * this before its first append. It reads no segment, so that an unreadable segment cannot prevent appends.
    */
   async start(failed: (error: unknown) => void): Promise<void> {
     const lane = this.#wal?.lane;

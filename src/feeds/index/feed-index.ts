@@ -34,7 +34,7 @@ export interface IndexWatch {
   close(): void;
 }
 
-/** An index shows only durable positions, and includes every append that was acknowledged before the call. */
+/** An index shows only durable positions. In a read-only store, it may lag behind the writers. */
 export interface FeedIndex {
   /** Returns one past the last position. If a standby has yet to replay `position`, the call fails as in an outage. */
   end(position?: number): Promise<number>;

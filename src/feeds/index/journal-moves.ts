@@ -1,8 +1,8 @@
 /**
- * Moves the pages of feeds from their journals into segments of their indexes, even if compaction is off. A *round*
- * goes once over the journals of all feeds, and moves them in *steps* of one segment each. A step needs no lock against
- * other processes, because the coordinator accepts the segment's run only if it starts where the index ends. Of two
- * processes that move the same pages, one commits, and the other's segment is deleted later.
+ * In a diskless store, moves the pages of feeds from their journals into segments of their indexes, even if compaction
+ * is off. A *round* goes once over the journals of all feeds, and moves them in *steps* of one segment each. A step
+ * needs no lock against other processes, because the coordinator accepts the segment's run only if it starts where the
+ * index ends. Of two processes that move the same pages, one commits, and the other's segment is deleted later.
  */
 import { messageOf } from '../../base/any-error.ts';
 import { required } from '../../base/assert.ts';
@@ -22,7 +22,7 @@ import { isOutage, retryIf } from '../../object/retry.ts';
 const INTERVAL = 10_000;
 /** A journal is due to be moved when it reaches either size. `bytes` also limits what one step takes. */
 export const JOURNAL_DUE: Omit<JournalSize, 'streamId'> = { pages: 1_024, bytes: 256 * KIB };
-/** millrace warns if a move fails when the journal has reached this multiple of `JOURNAL_DUE`. */
+/** millrace warns, once, if a move fails when the journal has reached this multiple of `JOURNAL_DUE`. */
 const OVERDUE_FACTOR = 16;
 const CLOSING_TIME = 2_000;
 /** How often `moveAll` tries during an outage, and its first and longest pause in milliseconds. */
@@ -54,7 +54,9 @@ export class JournalMoves {
     this.#task.every(INTERVAL, (signal) => this.#round(false, signal));
   }
 
-  /** Moves the journals even if they are not due. `signal` stops the work between two steps. */
+  /**
+   * Moves the journals even if they are not due, unless the disk is full. `signal` stops the work between two steps.
+   */
   async moveAll(signal?: AbortSignal): Promise<void> {
     const { timers } = this.#parts.background;
     const pause = (failures: number): Promise<void> => timers.sleep(backoff(failures - 1, RETRY_FIRST, RETRY_MAX));
@@ -72,7 +74,10 @@ export class JournalMoves {
     return this.#parts.background.finish(last, CLOSING_TIME);
   }
 
-  /** Moves the due journals, or all with `takesRest`. If one feed fails, the round goes on, except in an outage. */
+  /**
+   * Moves the due journals, or all with `takesRest`. If one feed fails, the round goes on, except in an outage, and
+   * throws the first error at its end.
+   */
   async #round(takesRest: boolean, signal?: AbortSignal): Promise<void> {
     const { coordinator, room } = this.#parts;
     const isOver = (): boolean => (takesRest && this.#task.signal.aborted) || signal?.aborted === true;

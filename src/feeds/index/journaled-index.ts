@@ -2,8 +2,9 @@
  * Reads a feed's pages in a store without a WAL: the older ones from the index stream, and the newest from the journal.
  * A *watch* belongs to one follower, and wakes it when the position that it waits for exists.
  *
- * Positions become visible in order, because a commit locks the journal while it numbers its pages. With numbers from a
- * PostgreSQL sequence, a higher position could be committed before a lower one.
+ * Positions become visible in order, because commits number their pages one at a time. In PostgreSQL, a commit locks
+ * the journal for that. With numbers from a PostgreSQL sequence, a higher position could be committed before a lower
+ * one.
  */
 import { onAbort } from '../../base/abort-listeners.ts';
 import type { FeedCoordinator, FeedJournal } from '../../coordinator/feeds.ts';

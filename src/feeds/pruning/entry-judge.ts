@@ -84,7 +84,8 @@ export async function judgeEntries(judging: Judging, entries: readonly Entry[]):
 
 /**
  * Keeps an entry alive while an expiry marker points into it, so that consumers who pass the entry can still be told
- * that they have missed a tombstone.
+ * that they have missed a tombstone. An entry whose positions are all lost stays dead, because its gap tells them of
+ * the loss.
  */
 async function keepExpiries({ coordinator, spend }: Judging, entries: readonly Entry[]): Promise<void> {
   const emptied = entries.filter(({ isDead, lost, count }) => isDead && lost < count);
@@ -98,8 +99,7 @@ async function keepExpiries({ coordinator, spend }: Judging, entries: readonly E
 
 /**
  * Returns the first records that a scan of the run yields from the offset `from` on, or `'none'` if it yields none. A
- * corrupt or missing run gives `'unreadable'` rather than an error, because the compaction job that reads the run will
- * report it.
+ * corrupt or missing run gives `'unreadable'` rather than an error, so that the pruning can go on without it.
  */
 export async function chunkFrom(
   { segments, spend }: Judging,

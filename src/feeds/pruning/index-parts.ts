@@ -19,14 +19,18 @@ export interface IndexPart {
 }
 
 const SAMPLE = { places: 32, entriesEach: 8 };
-/** This many entries are judged together, with one lookup for each of their streams. They take about 10 MiB of heap. */
+/**
+ * This many entries are judged together, so that those of one stream share their lookups. They take about 10 MiB of
+ * heap.
+ */
 const ENTRIES_AT_ONCE = 65_536;
 const ENTRY_BYTES_MIN = 4;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
 const WORK = { question: 8, run: 2, batch: 64, byte: 1 / 32 };
 
 /**
- * Returns the parts in the order of positions. An object with more than `maxBytes` of the index is a part by itself.
+ * Returns the parts in the order of positions, without inline objects. An object with more than `maxBytes` of the index
+ * is a part by itself.
  */
 export async function indexParts(
   { coordinator, spend }: Judging,
@@ -58,8 +62,8 @@ export async function indexParts(
 }
 
 /**
- * Picks a fixed number of entries, spread evenly over the index's bytes, judges them, and adds each to its part's
- * `sample`.
+ * Picks up to 256 random entries, from places that are spread evenly over the index's bytes, judges them, and adds each
+ * to its part's `sample`.
  */
 export async function sampleIndex(judging: Judging, parts: readonly IndexPart[]): Promise<void> {
   const runs = parts.flatMap((part) => part.runs.filter(({ records }) => records > 0).map((run) => ({ part, run })));
@@ -92,7 +96,8 @@ export async function sampleIndex(judging: Judging, parts: readonly IndexPart[])
 
 /**
  * Returns the first offset of each chunk. These offsets are in the *footer*, the table of contents at a segment's end.
- * Footers are read one at a time, because each may take megabytes.
+ * Footers are read one at a time, because each may take megabytes. If a footer is unreadable, the run's first offset is
+ * returned instead.
  */
 async function chunkStarts(
   { segments, spend }: Judging,

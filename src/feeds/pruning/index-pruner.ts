@@ -49,8 +49,9 @@ export class IndexPruner implements Pruner {
   }
 
   /**
-   * Starts a pass if one is due and the store has changed. The pass runs in the background, so that it does not delay
-   * the caller's other compaction jobs, some of which must erase removed records by a deadline.
+   * Starts a pass, unless one is running, the last began less than `maxFirstGenerationAge` ago, or the last left no
+   * work and the store's objects have not changed since. The pass runs in the background, so that it does not delay the
+   * caller's other compaction jobs, some of which must erase removed records by a deadline.
    */
   tend({ now, objects, streams }: CompactionView, pruning: Pruning): void {
     const isEarly = now >= this.#lookedAt && now < this.#lookedAt + this.#parts.settings.maxFirstGenerationAge;
@@ -102,8 +103,10 @@ class Pass {
   }
 
   /**
-   * Returns the parts to prune, those with the largest share of dead entries first. Processes that exit before a pass
-   * ends would otherwise all repeat the same first parts.
+   * Returns all parts if the index takes at least 4 KiB and `dirtyRatio` of its sample is dead, and otherwise none.
+   * Those with the largest share of dead entries come first, because processes that exit before a pass ends would
+   * otherwise all repeat the same first parts. A forced pass takes no sample, and gets all parts in the order of
+   * positions.
    */
   async #dueParts(streamId: number): Promise<IndexPart[]> {
     const { settings, limits } = this.#parts;

@@ -6,8 +6,8 @@
  *   count as lost earlier. If only this process writes, it knows which streams were trimmed since the reader began, so
  *   the log start of any other stream can be noted when a window first includes that stream. Where other processes
  *   write, the reader takes a *survey*, which fetches the log starts of all the feed's streams.
- * - A gap in the index counts as old while its page is still in an object that held the index when the reader began,
- *   because pruning writes its gaps into new objects.
+ * - A gap in the index counts as old only while its page is still in an object that held the index when the reader
+ *   began, because pruning writes its gaps into new objects.
  */
 import { PAGE_RUNS } from '../../coordinator/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
@@ -76,7 +76,10 @@ export class EarlierLosses {
     return this.#context.watcher === undefined && this.#context.removals.trims.now() === this.#trimsSeen;
   }
 
-  /** Notes those of these log starts that have not moved since the reader began, as a window would for its strands. */
+  /**
+   * Notes those of these log starts that have not moved since the reader began, as a window would for its strands. It
+   * does nothing where other processes write.
+   */
   note(logStarts: ReadonlyMap<number, number>): void {
     const { watcher, removals } = this.#context;
     if (watcher !== undefined) return;

@@ -89,9 +89,10 @@ export class MissedRecords {
   }
 
   /**
-   * As things stand, the reader would be told of no position below this one, so it may pass those without a window.
-   * That holds for what the feed had when the reader began at its oldest record: until the first record is delivered,
-   * and after that for as long as nothing was removed. A consumer may also miss tombstones, which expire unnoticed.
+   * The position below which no loss would be reported now, so that the reader may pass those positions without a
+   * window. If the reader began at the oldest record, this is where the feed ended then, and otherwise it is 0. After
+   * the first delivered record, it is also 0 if a stream may have been trimmed or deleted since the reader began, or if
+   * the reader is a consumer, who must be told of expired tombstones.
    */
   get silentEnd(): number {
     const earlier = this.#earlier;
@@ -105,9 +106,9 @@ export class MissedRecords {
   }
 
   /**
-   * Called when the reader has loaded a window that begins at `position`. To tell earlier losses from new ones in later
-   * windows, `survey` first fetches the log starts of all the feed's streams. That is skipped if `isLast` says that
-   * this window completes the read.
+   * Called when the reader has loaded a window that begins at `position`. If it began at the oldest record and has had
+   * no record yet, it takes the survey of `EarlierLosses`, to tell earlier losses from new ones in later windows. That
+   * is skipped if `isLast` says that this window completes the read.
    */
   async enter(window: WindowLosses, position: number, isLast: () => boolean): Promise<void> {
     if (this.#earlier !== undefined && position < this.#earlier.end) {
@@ -177,7 +178,7 @@ export class MissedRecords {
     return true;
   }
 
-  /** Emits `overtaken` for the reported gaps that have had no event. */
+  /** Emits `overtaken` for the reported gaps that have had no event, if the reader has a consumer's name. */
   announce(): void {
     const gap = this.#unannounced;
     const feed = this.#feed;

@@ -5,7 +5,9 @@
  *
  * The application may take long over a window, so each record is first checked against removals since the load. After a
  * possible trim, the window asks the coordinator for the log start again. After a truncation or a key compaction, the
- * window ends, and the reader loads a new one from that position.
+ * window ends at the first record that may be affected, and the reader loads a new one from that position. Trims by
+ * other processes are noticed only after this process has polled for changes, and their key compactions are not
+ * noticed.
  */
 import { MIB } from '../../limits/limits.ts';
 import type { StreamContext } from '../../stream/context.ts';
@@ -48,9 +50,9 @@ export class SkippingWindow {
   #batch: number[] = [];
   /** The name of each strand's stream. */
   #names: string[] = [];
-  /** While `#changes()` returns this value, no held record has been removed, so none needs a check. */
+  /** While `#changes()` returns this value, the held records need no check for removals. */
   #intactAt = -1;
-  /** While `#changes()` returns this value, no record of the current batch has been removed. */
+  /** While `#changes()` returns this value, the records of the current batch need no check for removals. */
   #preparedAt = -1;
 
   constructor(context: StreamContext, plan: WindowPlan, held: HeldRecords, feedEnd: number) {
@@ -106,7 +108,7 @@ export class SkippingWindow {
     return this.held.record(slot, this.plan.positionOf(slot), this.#names[this.held.strand(slot)] as string);
   }
 
-  /** Whether all records up to the end of the feed are handed out. */
+  /** Whether all records are handed out, up to where the feed ended before the window was planned. */
   get isCaughtUp(): boolean {
     const { plan, held } = this;
     let slot = held.next(this.slot);
@@ -181,7 +183,10 @@ export class SkippingWindow {
     return slots;
   }
 
-  /** Returns a counter that grows whenever a record of any stream may have been removed. */
+  /**
+   * Returns a counter that grows when this process removes records of any stream, and when it polls for changes by
+   * other processes.
+   */
   #changes(): number {
     const { removals } = this.#context;
     return removals.count + removals.truncations.now() + this.#context.compactedRecords();
@@ -196,8 +201,8 @@ export class SkippingWindow {
   }
 
   /**
-   * Whether a truncation or a key compaction may have removed the record since the load. It must then be loaded again,
-   * because the log start does not show such removals.
+   * Whether a truncation, or a key compaction by this process, may have removed the record since the load. It must then
+   * be loaded again, because the log start does not show such removals.
    */
   #needsLoading(slot: number, { streamId, isTruncated }: Strand): boolean {
     if (isTruncated || this.#context.removals.truncations.hasChangedSince(streamId, this.#truncationsSeen)) return true;

@@ -1,6 +1,7 @@
 /**
  * Finds the lost positions of a window. They are the plan's *holes*, which the index already records as lost, and the
- * slots whose offsets lie below their stream's log start.
+ * slots whose offsets lie below their stream's log start. The positions of expired tombstones are reported with them,
+ * if the reader has loaded the expiry markers.
  */
 import type { EarlierLosses } from './earlier-losses.ts';
 import type { SlotEntries, Strand } from '../reading/strand.ts';
