@@ -41,7 +41,7 @@ export type { FeedDescription, FeedInfo } from './record/feed-definition.ts';
 export type { FeedOptions } from './feeds/feed-rules.ts';
 export type { Batch } from './store/batch.ts';
 export type { AppendCondition } from './append/expected-offset.ts';
-export type { FieldValue, Where } from './text/content-filter.ts';
+export type { FieldCondition, FieldValue, Where } from './text/content-filter.ts';
 export type { LineFields } from './text/field-lines.ts';
 export type { AppendControl } from './stream/append-control.ts';
 export type { FilterOptions } from './read/read-filter.ts';

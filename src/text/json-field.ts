@@ -1,6 +1,6 @@
 /**
  * A field of JSON lines, by a path such as `user.id` or `items.0.sku`. Names may hold dots themselves: in each object,
- * the longest name that the rest of the path begins with counts, and the last of equal ones, as for `JSON.parse`.
+ * the longest name that leads to the field counts, and the last of equal ones, as for `JSON.parse`.
  */
 import { flat } from '../base/write-text.ts';
 import { quote } from '../errors/quote.ts';
@@ -20,6 +20,8 @@ export class JsonField<T> {
   readonly #read: ValueReader<T>;
   /** Where the rest of the path begins. */
   #from = 0;
+  /** Only names that end before this place in the path count, because the longer ones have led nowhere. */
+  #limit = Infinity;
   /** Where in the path the best name so far ends; -1 without one. */
   #matched = -1;
   #start = 0;
@@ -33,6 +35,7 @@ export class JsonField<T> {
   /** Before each line. The caller scans it, once for all fields, and shows its members to `see`. */
   reset(): void {
     this.#from = 0;
+    this.#limit = Infinity;
     this.#matched = -1;
   }
 
@@ -45,21 +48,32 @@ export class JsonField<T> {
 
   /** Of the line whose members were seen. `line` is its number, for errors. */
   valueIn(bytes: Buffer, line: number, ifMissing?: () => T): T {
-    let json = bytes;
-    for (let level = 1; this.#matched < this.#path.length; level += 1) {
-      if (this.#matched < 0 && ifMissing !== undefined) return ifMissing();
-      if (this.#matched < 0) throw this.#refusal(line, 'is missing: give its name, or a path such as user.id');
-      if (level === LEVELS_MAX) throw this.#refusal(line, `must not be more than ${LEVELS_MAX} levels deep`);
-      json = json.subarray(this.#start, this.#end);
-      this.#enter(json);
-    }
+    const json = this.#follow(bytes, 1, line);
+    if (json === undefined && ifMissing !== undefined) return ifMissing();
+    if (json === undefined) throw this.#refusal(line, 'is missing: give its name, or a path such as user.id');
     const value = this.#read(json, this.#start, this.#end);
     if (typeof value === 'string') throw this.#refusal(line, value);
     return value;
   }
 
-  #enter(json: Buffer): void {
-    const from = (this.#from = this.#matched + 1);
+  /** Goes on from the best member of `json`, and returns the object or array that has the field. */
+  #follow(json: Buffer, level: number, line: number): Buffer | undefined {
+    const from = this.#from;
+    while (this.#matched >= 0 && this.#matched < this.#path.length) {
+      if (level === LEVELS_MAX) throw this.#refusal(line, `must not be more than ${LEVELS_MAX} levels deep`);
+      const tried = this.#matched;
+      const inner = json.subarray(this.#start, this.#end);
+      this.#enter(inner, tried + 1, Infinity);
+      const found = this.#follow(inner, level + 1, line);
+      if (found !== undefined) return found;
+      this.#enter(json, from, tried);
+    }
+    return this.#matched < 0 ? undefined : json;
+  }
+
+  #enter(json: Buffer, from: number, limit: number): void {
+    this.#from = from;
+    this.#limit = limit;
     this.#matched = -1;
     let wanted: string | undefined;
     let index = 0;
@@ -75,6 +89,7 @@ export class JsonField<T> {
   }
 
   #found(matched: number, start: number, end: number): void {
+    if (matched >= this.#limit) return;
     this.#matched = matched;
     this.#start = start;
     this.#end = end;
@@ -86,7 +101,7 @@ export class JsonField<T> {
 }
 
 /** The position in `path` behind the name, which has its quotes; -1 unless the path has that name at `from`. */
-function afterName(path: Buffer, from: number, json: Buffer, start: number, end: number): number {
+export function afterName(path: Buffer, from: number, json: Buffer, start: number, end: number): number {
   let index = from;
   for (let at = start + 1; at < end - 1; at += 1, index += 1) {
     if (json[at] === BACKSLASH) {

@@ -14,6 +14,7 @@ import { RECORD_TARGETS } from './record-targets.ts';
 import { segmentTargets } from './segment-targets.ts';
 import type { Target } from './target.ts';
 import { textTarget } from './text-target.ts';
+import { whereTarget } from './where-target.ts';
 
 /** No input of 64 KiB may take more of a processor, in milliseconds, nor let the process grow beyond this. */
 const CASE_TIME_MAX = 5_000;
@@ -35,6 +36,7 @@ export async function everyTarget(): Promise<Target[]> {
     nameTarget,
     textTarget,
     jsonTarget,
+    whereTarget,
     httpTarget(),
     kafkaBatchTarget,
     kafkaRequestTarget,

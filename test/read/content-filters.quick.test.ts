@@ -42,6 +42,8 @@ for (const options of [{ wal: ring }, { wal: false, diskless: { ...ring, interva
       [{ key: new Uint8Array(0) }, ({ key }) => key?.length === 0],
       [{ key: null }, ({ key }) => key === null],
       [{ where: { to: 'LAX' } }, isTo('LAX')],
+      [{ where: { to: { gt: 'LAW', lt: 'LAY' } } }, isTo('LAX')],
+      [{ contains: 'LAX' }, (record) => String(record.value).includes('LAX')],
       [
         { key: 'k2', where: { 'n.part': [0, 3] } },
         ({ key, value }) => String(key) === 'k2' && /:[03]/.test(String(value)),

@@ -1,4 +1,4 @@
-/** `key`, `where` and durations over HTTP, and from the command line with and without a server. */
+/** `key`, `where`, `contains` and durations over HTTP, and from the command line with and without a server. */
 import assert from 'node:assert/strict';
 import { after, test, type TestContext } from 'node:test';
 import { MIB } from '../../src/limits/limits.ts';
@@ -35,6 +35,11 @@ test('pages and events of streams and feeds hold the matching records', async (t
       ['where=to=LAX&where=to%3Da%26b&where=n=7', [0, 1]],
       ['where=to=LAX&key=k1', [3]],
       ['where=n=7&limit=2', [0, 1]],
+      ['where=n>=7&where=n<8', [0, 1, 4]],
+      ['where=to!=[LAX,ORD]', [1]],
+      ['contains=LAX', [0, 2, 3]],
+      ['contains=LAX&contains=8', [3]],
+      ['contains=a%26b&where=n=*', [1]],
       ['since=3h&until=PT1H', [2, 3]],
     ] as const) {
       assert.deepEqual(offsetsIn((await client.get(`${path}/records?${query}`)).text), offsets, query);
@@ -45,7 +50,7 @@ test('pages and events of streams and feeds hold the matching records', async (t
     const [, lastId = ''] = /id: (.*)\ndata/.exec(text) ?? [];
     const resumed = await client.get(`${path}/follow?from=first&to=5&where=n=7`, { 'last-event-id': lastId });
     assert.deepEqual(resumed.text.match(/(?<="offset":)\d/g), ['1', '4']);
-    for (const query of ['where=n', 'where=n>=7', 'where={', 'key=a&key=b']) {
+    for (const query of ['where=n', 'where=n=7,8', 'where={', 'key=a&key=b']) {
       const { status, code } = await client.get(`${path}/records?${query}`);
       assert.deepEqual([status, code], [400, 'ERR_MILLRACE_BAD_REQUEST'], query);
     }
@@ -62,12 +67,16 @@ test('read and export filter, with and without a server', async (t) => {
       ['read', 's --where to=LAX --where to=a&b --last 2', [1, 3]],
       ['read', 's --key k0 --since 3h --follow --limit 2', [2, 4]],
       ['read', '--feed f --where {"n":7} --until 1h', [0]],
+      ['read', 's --where n>7 --where n<9007199254740993 --contains LAX', [3]],
+      ['read', 's --contains LA --contains X --last 2', [2, 3]],
+      ['read', '--feed f --contains ORD --follow --limit 1', [4]],
+      ['export', 's --where to~A --contains 7', [0]],
       ['export', 's --key k1 --where to=LAX', [3]],
     ] as const) {
       const { stdout, stderr } = await run(command, rest);
       assert.deepEqual([offsetsIn(stdout), stderr], [offsets, ''], rest);
     }
-    const { code, stderr } = await run('read', 's --where n>7');
+    const { code, stderr } = await run('read', 's --where n:7');
     assert.deepEqual([code, stderr.includes('field=value')], [2, true]);
   }
 });

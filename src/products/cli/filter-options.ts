@@ -1,6 +1,7 @@
-/** The options that select records: `--since`, `--until`, `--key` and `--where`, within `--from` and `--to`. */
+/** The options `--since`, `--until`, `--key`, `--where` and `--contains`, within `--from` and `--to`. */
 import type { Where } from '../../index.ts';
 import type { FilterOptions } from '../../internal.ts';
+import { testsOf } from '../../text/conditions.ts';
 import { readWhere } from '../../text/where-text.ts';
 import { exactTime } from '../../units/seconds.ts';
 import { areSwapped, type End, type Place, readBound, type Time } from '../../units/place.ts';
@@ -17,6 +18,7 @@ export interface FilterFlags {
   readonly key?: string;
   /** After each `--where`, the conditions so far. */
   readonly where?: readonly Where[];
+  readonly contains?: readonly string[];
 }
 
 /** The command adds `--from` and `--to` itself. */
@@ -31,16 +33,29 @@ export function withFilterOptions(command: Subcommand): Subcommand {
     .option('--until <time>', 'only records with an earlier timestamp than this', parseBound)
     .option('--key <text>', 'only records with this key')
     .option(
-      '--where <field=value>',
-      'only JSON objects with this value in a field, such as user.id=7; repeat it for more fields or for other ' +
-        'values, or give a JSON object to tell 7 from "7"',
+      '--where <condition>',
+      'only JSON objects with such a field: user.id=7, level!=30, level>=50 (also >, <, <=), city=[Oslo,Bern], ' +
+        'msg~timeout (contains), err=* (exists) or err!=*; quote it for the shell, and repeat it for more ' +
+        'conditions; a value in quotes is taken as it is, and a JSON object tells 7 from "7"',
       addWhere,
+    )
+    .option(
+      '--contains <text>',
+      'only records with this text anywhere in their value, also if JSON escapes it; letter case counts; repeat ' +
+        'it to require more texts',
+      addText,
     )
     .hook('preAction', () => checkRange(command.opts()));
 }
 
 function addWhere(text: string, before: readonly Where[] = []): Where[] {
   return [...before, checked(() => readWhere(text, before.at(-1)))];
+}
+
+function addText(text: string, before: readonly string[] = []): string[] {
+  const texts = [...before, text];
+  checked(() => testsOf(undefined, texts));
+  return texts;
 }
 
 /** Equal bounds are an empty range. */
@@ -51,11 +66,13 @@ function checkRange({ from, to, since, until, reverse }: FilterFlags): void {
   }
 }
 
-export function filterOptionsOf({ since, until, key, where }: FilterFlags): FilterOptions & Pick<FilterFlags, 'key'> {
+export function filterOptionsOf(flags: FilterFlags): FilterOptions & Pick<FilterFlags, 'key'> {
+  const { since, until, key, where, contains } = flags;
   return {
     ...(since && { since: exactTime(Math.min(since.timestamp, until?.timestamp ?? Infinity)) }),
     ...(until && { until: exactTime(until.timestamp) }),
     ...(key !== undefined && { key }),
     ...(where && { where: where.at(-1) }),
+    ...(contains && { contains }),
   };
 }

@@ -25,7 +25,8 @@ export interface Call {
   readonly method?: 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** Percent-encoded, from `/v1` on. */
   readonly path: string;
-  readonly query?: Readonly<Record<string, string | number | undefined>>;
+  /** A list repeats its parameter. */
+  readonly query?: Readonly<Record<string, string | number | readonly string[] | undefined>>;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Bytes, or an object to send as JSON. */
   readonly body?: Buffer | object;
@@ -160,14 +161,15 @@ export class Client {
   }
 
   #start({ method, path, query = {}, headers, body, mediaType, signal, silenceMax, history }: Call): ClientRequest {
-    const given = Object.entries(query).filter(([, value]) => value !== undefined);
-    const search = new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]));
+    const search = new URLSearchParams();
+    for (const [name, values = []] of Object.entries(query))
+      for (const value of [values].flat()) search.append(name, String(value));
     const areBytes = Buffer.isBuffer(body);
     const type = body && { 'content-type': mediaType ?? (areBytes ? 'application/x-ndjson' : 'application/json') };
     const timeout = silenceMax ?? this.#silenceMax * (method === undefined ? 1 : CHANGE_SILENCE_FACTOR);
     const request = httpRequest(this.#base, {
       method,
-      path: `${this.url.slice(this.#base.origin.length)}${path}${given.length > 0 ? '?' : ''}${search.toString()}`,
+      path: `${this.url.slice(this.#base.origin.length)}${path}${search.size > 0 ? '?' : ''}${search.toString()}`,
       headers: {
         ...this.#authorization,
         ...type,

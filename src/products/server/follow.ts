@@ -2,6 +2,7 @@
 import { flat } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
+import { hasFilter } from '../../internal.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import { streamOf } from './context.ts';
 import {
@@ -34,7 +35,8 @@ export async function follow(exchange: Exchange): Promise<void> {
   const token = tokenOf(exchange) ?? (hasTokens ? NO_HISTORY : undefined);
   const lastId = String(headers['last-event-id'] ?? '');
   const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource(exchange), token);
-  if ((asked.until ?? asked.key ?? asked.where) !== undefined) position.passesLaterRecords();
+  const { since: _since, ...withoutSince } = asked;
+  if (hasFilter(withoutSince)) position.passesLaterRecords();
   try {
     if (stopping.aborted) {
       if (isEventSource(exchange)) await findStart(exchange, position);

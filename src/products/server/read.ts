@@ -123,7 +123,9 @@ export function filterOf(exchange: Exchange): FilterOptions {
     ...(since && { since: exactTime(since.timestamp) }),
     ...(until && { until: exactTime(until.timestamp) }),
   };
-  return { ...times, key: exchange.query('key'), where: exchange.queryAll('where').reduce(withCondition, undefined) };
+  const where = exchange.queryAll('where').reduce(withCondition, undefined);
+  const contains = exchange.queryAll('contains');
+  return { ...times, key: exchange.query('key'), where, ...(contains.length > 0 && { contains }) };
 }
 
 function withCondition(before: Where | undefined, text: string): Where | undefined {

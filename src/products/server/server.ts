@@ -240,10 +240,11 @@ function parametersOf(query: string): URLSearchParams {
   return new URLSearchParams(query);
 }
 
-/** A misspelt parameter must not be passed over in silence, nor one of two. Each `where` counts. */
+/** A misspelt parameter must not be passed over in silence, nor one of two. Each `where` and `contains` counts. */
 function checkQuery(given: URLSearchParams, known: readonly string[]): void {
   for (const name of given.keys()) {
-    if (name !== 'where' && given.getAll(name).length > 1) throw badRequest(400, `duplicate query parameter ${name}`);
+    const mayRepeat = name === 'where' || name === 'contains';
+    if (!mayRepeat && given.getAll(name).length > 1) throw badRequest(400, `duplicate query parameter ${name}`);
     if (known.includes(name)) continue;
     const hint = known.length === 0 ? 'this route accepts none' : rightSpelling(name, new Set(known));
     throw badRequest(400, `unknown query parameter ${JSON.stringify(name)}: ${hint}`);
