@@ -13,9 +13,10 @@ const LOOKUP_BYTES_MAX = 16 * 1024 * 1024;
 const PAUSE = 500;
 const JSON_LITERAL = /^(-?(0|[1-9]\d*)(\.\d+)?|true|false|null)$/;
 
-/** A query has no types, so `180` matches both the string and the number. */
+/** A query has no types, so `180` matches both the string and the number. A `bigint` keeps a long id exact. */
 function valuesOf(texts) {
-  return [texts].flat().flatMap((text) => (JSON_LITERAL.test(text) ? [text, JSON.parse(text)] : [text]));
+  const parsed = (text) => (/^-?\d+$/.test(text) ? BigInt(text) : JSON.parse(text));
+  return [texts].flat().flatMap((text) => (JSON_LITERAL.test(text) ? [text, parsed(text)] : [text]));
 }
 
 export async function openTelemetry(store) {
