@@ -15,12 +15,25 @@ const UNPACKING = { [constants.ZSTD_d_windowLogMax]: Math.log2(PACKED_RAW_BYTES_
 /** The last column's end, in the directory in front of the columns. */
 const LENGTH_AT = 36;
 
-let started: { readonly kernel: ColumnKernel; readonly frames: Buffer; readonly columns: Buffer } | undefined;
+/** The same kernel builds Bloom filters. `bloom.h` describes these functions. */
+interface BloomKernel extends ColumnKernel {
+  find_terms(length: number): number;
+  fill_bloom(count: number, bytes: number, probes: number): number;
+}
 
-function acquire(): NonNullable<typeof started> {
+interface ColumnMemory {
+  readonly kernel: BloomKernel;
+  readonly frames: Buffer;
+  readonly columns: Buffer;
+}
+
+let started: ColumnMemory | undefined;
+
+/** Returns this thread's kernel, and its two areas. */
+export function columnMemory(): ColumnMemory {
   if (started !== undefined) return started;
   try {
-    const kernel = startColumnKernel();
+    const kernel = startColumnKernel() as BloomKernel;
     const area = (at: number): Buffer => Buffer.from(kernel.memory.buffer, at, PACKED_RAW_BYTES_MAX);
     return (started = { kernel, frames: area(kernel.frames_at()), columns: area(kernel.columns_at()) });
   } catch (error) {
@@ -39,7 +52,7 @@ export function packFrames(
   limit: number,
 ): { readonly rawBytes: number; readonly storedBytes: number } | undefined {
   if (body.length < PACKED_RAW_BYTES_MIN || body.length > PACKED_RAW_BYTES_MAX) return undefined;
-  const { kernel, frames, columns } = acquire();
+  const { kernel, frames, columns } = columnMemory();
   frames.set(body);
   const rawBytes = kernel.pack(body.length);
   if (rawBytes === 0) return undefined;
@@ -57,7 +70,7 @@ export function packFrames(
  * that is allocated. A malformed body gives `undefined`, or an error of zlib.
  */
 export function unpackFrames(stored: Uint8Array, rawBytes: number): Uint8Array | undefined {
-  const { kernel, frames, columns } = acquire();
+  const { kernel, frames, columns } = columnMemory();
   const output = zstdDecompressSync(stored, {
     params: UNPACKING,
     chunkSize: rawBytes + KIB,

@@ -23,6 +23,7 @@ import { objectKeyHash, SEGMENT_HEADER_BYTES } from '../segment/format.ts';
 import { parseSegmentHeader } from '../segment/header.ts';
 import { SegmentReader } from '../segment/reader.ts';
 import { readRange, type SegmentSource } from '../segment/source.ts';
+import { BloomJudge, skippingFilter } from './bloom-judge.ts';
 import {
   type ByteRange,
   ChunkIndex,
@@ -31,6 +32,7 @@ import {
   isSmall,
   isStreamed,
   isUnwanted,
+  mayMatch,
   needsIndex,
   type Place,
   REQUEST_BYTES_MAX,
@@ -72,8 +74,9 @@ interface ScanOptions {
   /** If true, the last chunk comes first. Each batch is still in forward order. */
   readonly reverse?: boolean;
   /**
-   * The scan skips the chunks that lie outside the filter's range of timestamps, and yields an empty batch to say how
-   * far it has skipped. It yields other chunks whole: the caller must filter their records.
+   * The scan skips the chunks that lie outside the filter's range of timestamps, or whose Bloom filters show that they
+   * have no match, and yields an empty batch to say how far it has skipped. It yields other chunks whole: the caller
+   * must filter their records.
    */
   readonly filter?: ReadFilter | undefined;
   /** If given, batches are decoded into these buffers, so each is valid only until the next one is asked for. */
@@ -105,8 +108,7 @@ export class Fetcher {
   /** The batches with the run's records from `from` on, one for each chunk. */
   scan(run: FoundRun, from: number, options: ScanOptions = {}): AsyncGenerator<RecordBatch> {
     const part = partOf(run, from, options);
-    const fetched = options.prefetch?.take(run, part.readBytes);
-    return fetched === undefined && isStreamed(part) ? this.#stream(part) : this.#inSteps(part, fetched);
+    return this.#scan(part, options.prefetch?.take(run, part.readBytes));
   }
 
   /**
@@ -118,7 +120,7 @@ export class Fetcher {
   }
 
   /** Returns the chunks of `span`. It reads their bytes with one request, unless `fetched` brings them. */
-  async chunks(run: FoundRun, span: ChunkSpan, fetched?: Promise<Uint8Array>): Promise<Iterable<StoredChunk>> {
+  async chunks(run: FoundRun, span: ChunkSpan, fetched?: Soon<Uint8Array>): Promise<Iterable<StoredChunk>> {
     return this.chunksIn(run, span, await (fetched ?? this.#read(run, span)));
   }
 
@@ -158,6 +160,10 @@ export class Fetcher {
     return (await (keep || this.#readers.has(objectKey) ? this.#reader(objectKey) : this.#open(objectKey))).footer;
   }
 
+  #scan(part: Scan, fetched?: Promise<Uint8Array>): AsyncGenerator<RecordBatch> {
+    return fetched === undefined && isStreamed(part) ? this.#stream(part) : this.#inSteps(part, fetched);
+  }
+
   /**
    * Scans forwards with requests of a fixed size, which may end in the middle of a chunk. The next request is in
    * progress while the previous one is consumed, and their buffers are reused.
@@ -194,17 +200,30 @@ export class Fetcher {
         return;
       }
       const index = fetched === undefined ? await this.#indexFor(part) : undefined;
-      for (const [span, reading] of this.#started(part, index?.steps(part) ?? [[whole, true]], fetched)) {
-        if (reading === undefined) yield* passed(part, span, 0);
-        const chunks = (await reading) ?? [];
-        for (const chunk of reverse ? [...chunks].reverse() : chunks) {
-          const { header } = chunk;
-          if (filter !== undefined) index?.learn(chunk);
-          if (holdsRecords(chunk, part) && filter?.needs(header) !== false) {
-            yield batchOf(chunk, part, fetched === undefined ? chunkBody : ownChunkBody);
-          } else if (filter !== undefined && (index !== undefined || header.recordCount > 0)) {
-            const { firstOffset, offsetSpan } = header;
-            yield* passed(part, { firstOffset, nextOffset: firstOffset + offsetSpan }, chunk.bytes.length);
+      // The filter was kept only for the sake of Bloom filters, and the run has none.
+      if (index?.hasBlooms === false && filter?.covers(run) === true)
+        return yield* this.#scan({ ...part, filter: undefined });
+      const judge = BloomJudge.of(filter);
+      const stages = index?.hasBlooms === true ? judge?.stages(index, part) : undefined;
+      let stage = stages === undefined ? part : (await stages.next()).value;
+      for (; stage !== undefined; stage = stages && (await stages.next()).value) {
+        // In a directory, another request costs less than to read and verify the excluded chunks between two others.
+        const steps = index?.steps(stage, stage.excluded === undefined || this.place === 'bucket') ?? [[whole, true]];
+        for (const [span, reading] of this.#started(stage, steps, fetched)) {
+          if (reading === undefined) yield* passed(part, span, 0);
+          let chunks = (await reading) ?? [];
+          let { excluded } = stage;
+          // A run that is read whole brings its Bloom chunk along.
+          if (index === undefined && judge !== undefined) excluded = judge.excludedBy((chunks = [...chunks]));
+          for (const chunk of reverse ? [...chunks].reverse() : chunks) {
+            const { header } = chunk;
+            if (filter !== undefined) index?.learn(chunk);
+            if (holdsRecords(chunk, part) && (filter === undefined || mayMatch(chunk, filter, excluded))) {
+              yield batchOf(chunk, part, fetched === undefined ? chunkBody : ownChunkBody);
+            } else if (filter !== undefined && (index !== undefined || header.recordCount > 0)) {
+              const { firstOffset, offsetSpan } = header;
+              yield* passed(part, { firstOffset, nextOffset: firstOffset + offsetSpan }, chunk.bytes.length);
+            }
           }
         }
       }
@@ -231,7 +250,7 @@ export class Fetcher {
     const started: StartedStep[] = [];
     let takenBytes = part.readBytes;
     for (const [span, isRead] of steps) {
-      const reading = isRead ? this.chunks(part.run, span, fetched) : undefined;
+      const reading = isRead ? this.chunks(part.run, span, fetched ?? this.#readBlocking(part, span)) : undefined;
       // A reader that stops early never awaits the last request, whose failure must not be an unhandled rejection.
       reading?.catch(() => undefined);
       started.push([span, reading]);
@@ -261,6 +280,17 @@ export class Fetcher {
   #readNow({ objectKey, byteOffset, byteLength }: FoundRun): Uint8Array | undefined {
     const into = new Uint8Array((shortRunMemory ??= new ArrayBuffer(SHORT_READ_BYTES)), 0, byteLength);
     return this.#objects.readNow?.(objectKey, byteOffset, into) === true ? into : undefined;
+  }
+
+  /**
+   * As `#readNow`, into memory of its own, for the spans that are as cheap to decode as a short run: the few chunks
+   * that Bloom filters leave, and a run of two chunks, such as a packed chunk with its Bloom chunk.
+   */
+  #readBlocking({ run, excluded }: ScanPart, { position, length }: ByteRange): Uint8Array | undefined {
+    const isCheap = (excluded !== undefined || run.chunks === 2) && length <= SHORT_READ_BYTES;
+    if (!isCheap || this.#objects.readNow === undefined) return undefined;
+    const into = Buffer.allocUnsafeSlow(length);
+    return this.#objects.readNow(run.objectKey, position, into) ? into : undefined;
   }
 
   #rangeOf(run: FoundRun, span: ChunkSpan, readBytes: number): Mutable<RunChunks> {
@@ -366,7 +396,7 @@ function partOf(run: FoundRun, from: number, options: ScanOptions): Scan {
     from: Math.max(from, run.firstOffset),
     to: Math.min(to, run.endOffset),
     reverse,
-    filter: run.records > 0 && filter?.covers(run) === true ? undefined : filter,
+    filter: skippingFilter(run, filter),
     readBytes: Math.min(readBytes, REQUEST_BYTES_MAX),
     memory: options.memory,
   };

@@ -3,7 +3,8 @@
  * Scans in both directions, point reads and feeds all find their chunks here.
  *
  * A small run is read whole. In a larger one, the footer says which chunks are needed. A filter by time (`since` and
- * `until`) skips whole runs by the time bounds that the coordinator has of them, and chunks by the footer.
+ * `until`) skips whole runs by the time bounds that the coordinator has of them, and chunks by the footer. A filter
+ * by key or string also skips the chunks that their Bloom filters exclude (`bloom-judge.ts`).
  */
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { KIB, MIB } from '../limits/limits.ts';
@@ -36,7 +37,7 @@ export const REQUEST_BYTES_MAX: number = MIB;
  */
 const FILTERED_BYTES_FIRST: number = 64 * KIB;
 /** The most chunks that a scan reads or skips at once. The event loop is blocked while `steps` examines them. */
-const SPAN_CHUNKS_MAX = 4_096;
+export const SPAN_CHUNKS_MAX = 4_096;
 
 /**
  * Where the objects are, which decides how slow a request is assumed to be. It is `bucket` if the user has supplied the
@@ -51,13 +52,20 @@ export interface RunPart {
   readonly to: number;
 }
 
+/** The first offsets of the chunks of a run in which, by their Bloom filters, a read's filter can match nothing. */
+export type Excluded = ReadonlySet<number>;
+
 /** What a scan wants of a run. */
 export interface ScanPart extends RunPart {
   readonly reverse: boolean;
-  /** `undefined` if the read has no filter, or if all of the run's timestamps are within the filter's bounds. */
+  /** `undefined` if the read has no filter, or one that can skip no chunk of the run. */
   readonly filter: ReadFilter | undefined;
-  /** The size of each request, or in a backward scan of the first request. */
+  /**
+   * The size of each request, or in a backward scan of the first request. It is ignored if there is a `filter`: the
+   * requests then start at `FILTERED_BYTES_FIRST` and grow.
+   */
   readonly readBytes: number;
+  readonly excluded?: Excluded | undefined;
 }
 
 export interface ByteRange {
@@ -84,7 +92,7 @@ export function isShort({ chunks, byteLength }: FoundRun): boolean {
   return chunks === 1 && byteLength <= SHORT_READ_BYTES;
 }
 
-/** Whether the scan goes forwards, skips no chunks by time, and is long enough to gain from reading ahead. */
+/** Whether the scan goes forwards, skips no chunks, and is long enough to gain from reading ahead. */
 export function isStreamed({ run, from, to, reverse, filter, readBytes }: ScanPart): boolean {
   if (reverse || filter !== undefined || from >= to || run.records === 0 || isShort(run)) return false;
   return run.byteLength > Math.min(readBytes, SHORT_READ_BYTES);
@@ -95,10 +103,28 @@ export function isUnwanted(run: FoundRun, filter: ReadFilter | undefined): boole
   return run.records === 0 || filter?.needs(run) === false;
 }
 
+/** Whether a chunk that has been read must be decoded, as far as its header and its Bloom filter tell. */
+export function mayMatch({ header }: StoredChunk, filter: ReadFilter, excluded: Excluded | undefined): boolean {
+  return filter.needs(header) && !isExcluded(excluded, filter, header.firstOffset, header.lastTimestamp);
+}
+
 /**
- * Whether the run is needed and the filter would skip none of its chunks: all its timestamps pass the filter, or it is
- * so small that it is read whole from a bucket. Such a run can be fetched ahead, or decoded once for several followers,
- * as if there were no filter.
+ * Whether a chunk need not be decoded because of its Bloom filter. One that may reach the time at which the read starts
+ * must be decoded anyway, because the first record at that time need not match.
+ */
+function isExcluded(
+  excluded: Excluded | undefined,
+  filter: ReadFilter,
+  firstOffset: number,
+  lastTimestamp: number,
+): boolean {
+  return excluded !== undefined && lastTimestamp < filter.sought && excluded.has(firstOffset);
+}
+
+/**
+ * Whether the run is needed and the filter's times would skip none of its chunks: all its timestamps pass the filter,
+ * or it is so small that it is read whole from a bucket. Such a run can be fetched ahead, or decoded once for several
+ * followers, as if there were no filter.
  */
 export function isReadAsUnfiltered(run: FoundRun, filter: ReadFilter | undefined): boolean {
   return !isUnwanted(run, filter) && (filter?.covers(run) !== false || isSmall(run, 'bucket'));
@@ -202,6 +228,11 @@ export class ChunkIndex {
     return this.#footer.chunkForOffset(this.#entry, offset - this.#base);
   }
 
+  /** Whether the run has Bloom filters. It then ends with a Bloom chunk. */
+  get hasBlooms(): boolean {
+    return this.#footer.isBloomChunk(this.end - 1);
+  }
+
   /** First offset of the first chunk with a record at or after `timestamp`. */
   offsetSince(timestamp: number): number | undefined {
     const index = this.#footer.chunkForTimestamp(this.#entry, timestamp);
@@ -233,20 +264,22 @@ export class ChunkIndex {
 
   /**
    * Divides the part into spans, in the order of reading. Each is either read with one request (`isRead`), or skipped
-   * because the filter needs none of its chunks. A span that is read begins and ends with a needed chunk. Requests
-   * start small and grow, so a read of few records fetches little and a long read sends few requests.
+   * because the filter needs none of its chunks. A span that is read begins and ends with a needed chunk, and holds
+   * others only if `readsGaps`. Requests start small and grow, so a read of few records fetches little and a long read
+   * sends few requests.
    */
-  *steps(part: ScanPart): Generator<[span: ChunkSpan, isRead: boolean]> {
-    const { reverse, filter } = part;
+  *steps(part: ScanPart, readsGaps: boolean = true): Generator<[span: ChunkSpan, isRead: boolean]> {
+    const { reverse, filter, excluded } = part;
     let [first, end] = this.covering(part);
     let maxBytes = filter === undefined ? part.readBytes : FILTERED_BYTES_FIRST;
     const next = (count: number): ChunkSpan =>
       reverse ? this.span(end - count, end) : this.span(first, first + count);
     const endsNeeded = (count: number): boolean =>
-      filter === undefined || this.#isNeeded(reverse ? end - count : first + count - 1, filter);
+      filter === undefined || this.isNeeded(reverse ? end - count : first + count - 1, filter, excluded);
     while (first < end) {
       const isRead = endsNeeded(1);
-      const fits = (count: number): boolean => (isRead ? next(count).length <= maxBytes : !endsNeeded(count));
+      const fits = (count: number): boolean =>
+        isRead ? next(count).length <= maxBytes && (readsGaps || endsNeeded(count)) : !endsNeeded(count);
       let count = 1;
       while (count < Math.min(SPAN_CHUNKS_MAX, end - first) && fits(count + 1)) count += 1;
       while (endsNeeded(count) !== isRead) count -= 1;
@@ -271,17 +304,19 @@ export class ChunkIndex {
   }
 
   /**
-   * Whether the chunk may hold records in the filter's times. Unless its exact bounds are known, they are estimated.
-   * The footer has the run's latest timestamp up to each chunk, which is the upper bound. It also has the run's
-   * *lateness*: how much earlier than a record of an earlier chunk any record can be. The latest timestamp before this
-   * chunk, less that delay, is the lower bound.
+   * Whether the chunk is not `excluded`, and may hold records in the filter's times. Unless its exact bounds are known,
+   * they are estimated. The footer has the run's latest timestamp up to each chunk, which is the upper bound. It also
+   * has the run's *lateness*: how much earlier than a record of an earlier chunk any record can be. The latest
+   * timestamp before this chunk, less that delay, is the lower bound.
    *
    * Storing both bounds of each chunk in the footer would skip more chunks of runs that are out of time order, but
    * needs a new format of segments. Ending the scan at the first chunk that is later than the filter's times would be
    * wrong, because a chunk after it may hold earlier timestamps.
    */
-  #isNeeded(index: number, filter: ReadFilter): boolean {
+  isNeeded(index: number, filter: ReadFilter, excluded?: Excluded): boolean {
     const footer = this.#footer;
+    if (footer.isBloomChunk(index)) return false;
+    if (isExcluded(excluded, filter, footer.chunkFirstOffset(index), footer.chunkLatestTimestamp(index))) return false;
     const known = knownTimes.get(footer);
     const lastTimestamp = known?.[2 * index + 1] ?? NaN;
     if (!Number.isNaN(lastTimestamp)) return filter.needs({ firstTimestamp: known?.[2 * index] ?? NaN, lastTimestamp });

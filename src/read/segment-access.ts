@@ -15,6 +15,7 @@ import type { ObjectStore } from '../object/object-store.ts';
 import { RecordBatch, type StreamRecord } from '../record/record-batch.ts';
 import { copyRecord, findRecord } from '../record/record-find.ts';
 import { BatchMemory } from '../record/record-index.ts';
+import { CHUNK_TYPE } from '../segment/chunk-format.ts';
 import { lazyChunkBody, ownChunkBody, type StoredChunk } from '../segment/chunk-reader.ts';
 import type { SegmentReader } from '../segment/reader.ts';
 import { BatchCache } from './batch-cache.ts';
@@ -114,12 +115,15 @@ export class SegmentAccess extends Fetcher {
 
   /**
    * Returns the chunk that holds the run's tracking. A *snapshot*, which has the stream's whole tracking, is the run's
-   * first chunk. A run that has only changes to the tracking stores them in its last chunk.
+   * first chunk. A run that has only changes to the tracking stores them in its last chunk that is no Bloom
+   * chunk.
    */
   async trackingChunk(run: FoundRun): Promise<StoredChunk> {
     try {
       if (this.place === 'bucket' && isSmall(run, this.place)) {
-        return [...(await this.chunks(run, wholeSpan(run)))].at(run.trackingSnapshot ? 0 : -1) as StoredChunk;
+        const chunks = [...(await this.chunks(run, wholeSpan(run)))];
+        const others = chunks.filter(({ header }) => header.type !== CHUNK_TYPE.blooms);
+        return others.at(run.trackingSnapshot ? 0 : -1) as StoredChunk;
       }
     } catch (error) {
       // A corrupt chunk of records must not make the tracking unreadable, so the footer is used to read only the chunk
@@ -127,7 +131,9 @@ export class SegmentAccess extends Fetcher {
       if (!isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) throw error;
     }
     const { reader, first, end } = await this.index(run);
-    return reader.chunk(run.trackingSnapshot ? first : end - 1, run.firstOffset);
+    let last = end - 1;
+    while (last > first && reader.footer.isBloomChunk(last)) last -= 1;
+    return reader.chunk(run.trackingSnapshot ? first : last, run.firstOffset);
   }
 
   #firstNameOf({ objectKey, footer }: SegmentReader): number {

@@ -1,6 +1,6 @@
 /**
  * An object's generation, which the coordinator stores as one number: the count of merges, plus a base that says what
- * key compaction has done, plus a flag for packing. Only this file knows that sum.
+ * key compaction has done, plus two flags for packing. Only this file knows that sum.
  *
  * The planners of compaction see only metadata, but must know which objects hold tombstones that will expire. A
  * tombstone timestamp for each object would be exact, but needs a new format of the manifest. Compacting every keyed
@@ -24,8 +24,10 @@ export interface Generation {
 
 export const COMPACTED_GENERATION = 256;
 export const TOMBSTONE_FREE_GENERATION = 512;
-/** Filters and users see the generation without this flag. */
+/** Listings and users see the generation without these two flags. */
 export const PACKED_FLAG: number = 2 ** 15;
+/** Every job that packs sets this flag too. Objects that were packed before there were Bloom filters lack it. */
+export const BLOOMS_FLAG: number = 2 ** 14;
 /** A higher count would be read as another `keyState`. */
 export const MERGES_MAX: number = COMPACTED_GENERATION - 1;
 
@@ -39,12 +41,17 @@ export function decodeGeneration(stored: number): Generation {
 }
 
 export function encodeGeneration(generation: Generation): number {
-  return levelOf(generation) + (generation.isPacked ? PACKED_FLAG : 0);
+  return levelOf(generation) + (generation.isPacked ? PACKED_FLAG + BLOOMS_FLAG : 0);
+}
+
+/** Whether the object is packed, and its packed chunks have the Bloom filters that they can get. */
+export function hasBlooms(stored: number): boolean {
+  return (stored & BLOOMS_FLAG) !== 0;
 }
 
 /** Returns the number that users see for a stored one. */
 export function plainGeneration(stored: number): number {
-  return stored % PACKED_FLAG;
+  return stored % BLOOMS_FLAG;
 }
 
 /** Orders generations: by their state of key compaction, and then by their merges. */

@@ -19,18 +19,21 @@ import {
   CHUNK_OFFSETS_MAX,
   CHUNK_RAW_BYTES_MAX,
   CHUNK_TRAILER_BYTES_MAX,
+  MIB,
   PACKED_RAW_BYTES_MAX,
 } from '../limits/limits.ts';
 import { FRAME_ALIGNMENT, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../record/frame-format.ts';
 
 export const CHUNK_MAGIC = 0x4b43524d;
 /** The newest version of a chunk that this code reads. */
-export const CHUNK_VERSION: number = CHUNK_VERSIONS.packed;
+export const CHUNK_VERSION: number = CHUNK_VERSIONS.blooms;
 export const CHUNK_HEADER_BYTES = 88;
 /** Chunks begin at multiples of this many bytes, so that the frames of an uncompressed body are aligned in the file. */
 export const CHUNK_ALIGNMENT = 8;
 /** The checksum covers everything from here to the end of the chunk. */
 export const CHUNK_CHECKED_FROM = 8;
+/** With its header, a Bloom chunk takes at most the bytes of one request. That bounds the memory for filters. */
+export const BLOOM_BODY_BYTES_MAX: number = MIB - CHUNK_HEADER_BYTES;
 
 /** What a chunk carries. */
 export const CHUNK_TYPE = {
@@ -40,6 +43,8 @@ export const CHUNK_TYPE = {
   trackingDelta: 2,
   /** The stream's whole tracking in the body, so that the tracking in its earlier chunks is no longer needed. */
   trackingSnapshot: 3,
+  /** The Bloom filters of earlier chunks of the run in the body: see `bloom-chunk.ts`. */
+  blooms: 4,
 } as const;
 export type ChunkType = (typeof CHUNK_TYPE)[keyof typeof CHUNK_TYPE];
 
@@ -98,7 +103,8 @@ export interface ChunkHeader {
 }
 
 /** The lowest version that can hold the chunk, so that older readers refuse no more than they must. */
-export function chunkVersionOf({ codec, flags }: ChunkHeader): number {
+export function chunkVersionOf({ type, codec, flags }: ChunkHeader): number {
+  if (type === CHUNK_TYPE.blooms) return CHUNK_VERSIONS.blooms;
   if (codec === CODEC.packed) return CHUNK_VERSIONS.packed;
   return (flags & CHUNK_FLAG.headers) === 0 ? CHUNK_VERSIONS.plain : CHUNK_VERSIONS.headers;
 }
@@ -152,12 +158,15 @@ export function chunkBytes(storedBytes: number, trailerBytes: number): number {
   return alignUp(CHUNK_HEADER_BYTES + storedBytes + trailerBytes, CHUNK_ALIGNMENT);
 }
 
+export function isTrackingChunk({ type }: ChunkHeader): boolean {
+  return type === CHUNK_TYPE.trackingDelta || type === CHUNK_TYPE.trackingSnapshot;
+}
+
 /**
  * Returns the stored bytes that count as tracking: the whole of a tracking chunk, or the trailer of a chunk of records.
  */
 export function trackingBytesOf(header: ChunkHeader): number {
-  if (header.type === CHUNK_TYPE.records) return header.trailerBytes;
-  return chunkBytes(header.storedBytes, header.trailerBytes);
+  return isTrackingChunk(header) ? chunkBytes(header.storedBytes, header.trailerBytes) : header.trailerBytes;
 }
 
 /**
@@ -201,7 +210,12 @@ function contentProblem(header: ChunkHeader): string | undefined {
     const least = recordCount === 0 ? 0 : FRAME_HEADER_BYTES + recordCount * RECORD_HEADER_BYTES;
     return rawBytes < least ? `${recordCount} records in ${rawBytes} bytes` : undefined;
   }
-  if (type !== CHUNK_TYPE.trackingDelta && type !== CHUNK_TYPE.trackingSnapshot) return `unknown chunk type ${type}`;
+  if (type === CHUNK_TYPE.blooms) {
+    if (rawBytes > BLOOM_BODY_BYTES_MAX) return `Bloom filters of ${rawBytes} bytes`;
+    const isPlain = header.codec === CODEC.none && flags === 0 && offsetSpan === 0 && header.trailerBytes === 0;
+    return isPlain ? undefined : 'a codec, flags, offsets or a trailer in a Bloom chunk';
+  }
+  if (!isTrackingChunk(header)) return `unknown chunk type ${type}`;
   if (header.codec === CODEC.packed) return 'a packed body in a tracking chunk';
   if (offsetSpan !== 0 || header.trailerBytes !== 0) return 'offsets or a trailer in a tracking chunk';
   return undefined;

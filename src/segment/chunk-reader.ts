@@ -17,12 +17,12 @@ import {
   CHUNK_FLAG,
   CHUNK_HEADER_BYTES,
   CHUNK_MAGIC,
-  CHUNK_TYPE,
   CHUNK_VERSION,
   chunkBytes,
   type ChunkHeader,
   chunkProblem,
   chunkVersionOf,
+  isTrackingChunk,
   readChunkHeader,
 } from './chunk-format.ts';
 import { segmentCorrupt, segmentTooNew } from './errors.ts';
@@ -166,7 +166,7 @@ export function chunkTrailer(chunk: StoredChunk): Uint8Array {
  * Returns the chunk's tracking, which may be empty: the trailer of a chunk of records, or the body of a tracking chunk.
  */
 export function chunkTracking(chunk: StoredChunk): Uint8Array {
-  return chunk.header.type === CHUNK_TYPE.records ? chunkTrailer(chunk) : chunkBody(chunk);
+  return isTrackingChunk(chunk.header) ? chunkBody(chunk) : chunkTrailer(chunk);
 }
 
 /** Reads, verifies and uncompresses the chunk at `at` in `bytes`. */

@@ -9,13 +9,13 @@ import {
   FOOTER_FIELD,
   FOOTER_HEADER_BYTES,
   FOOTER_MAGIC,
+  FOOTER_VERSION,
   type FooterRun,
   INDEX_ENTRY_BYTES,
   INDEX_FIELD,
   objectKeyHash,
   readRun,
   RUN_BYTES,
-  SPLIT_RUNS_VERSION,
   type SegmentFacts,
   writeRun,
 } from './format.ts';
@@ -89,6 +89,17 @@ export class FooterBuilder {
     view.setBigUint64(at + INDEX_FIELD.checksum, checksum, true);
   }
 
+  /** Makes the chunks with these `indexes` name the last chunk as their Bloom chunk. */
+  addBlooms(indexes: readonly number[]): void {
+    const view = this.#chunks.view;
+    for (const index of [...indexes, this.chunks - 1]) {
+      const at = index * INDEX_ENTRY_BYTES + INDEX_FIELD.blooms;
+      const count = this.chunks - index;
+      view.setUint8(at, count & 0xff);
+      view.setUint16(at + 1, count >>> 8, true);
+    }
+  }
+
   addRun(run: FooterRun): void {
     assert(this.runs < SEGMENT_RUNS_MAX, 'a segment is closed before it holds too many runs');
     const at = this.#runs.add();
@@ -105,7 +116,7 @@ export class FooterBuilder {
     const header = new Uint8Array(FOOTER_HEADER_BYTES);
     const view = viewOf(header);
     view.setUint32(FOOTER_FIELD.magic, FOOTER_MAGIC, true);
-    view.setUint16(FOOTER_FIELD.version, SPLIT_RUNS_VERSION, true);
+    view.setUint16(FOOTER_FIELD.version, FOOTER_VERSION, true);
     header.set(facts.storeId, FOOTER_FIELD.storeId);
     view.setBigUint64(FOOTER_FIELD.objectKeyHash, objectKeyHash(facts.objectKey), true);
     writeInt64(view, FOOTER_FIELD.createdAt, facts.createdAt);

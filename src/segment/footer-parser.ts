@@ -3,6 +3,7 @@
  * none of the bytes. The `SegmentFooter` that results can be used without further checks.
  */
 import { bytesEqual, PAGE_BYTES, readUint64, viewOf } from '../base/bytes.ts';
+import { SEGMENT_VERSIONS } from '../base/format-versions.ts';
 import { type Sliced, visit } from '../base/slices.ts';
 import { xxh64Sliced } from '../codec/checksum.ts';
 import { OBJECT_BYTES_MAX, SEGMENT_CHUNKS_MAX, SEGMENT_RUNS_MAX } from '../limits/limits.ts';
@@ -14,6 +15,7 @@ import {
   FOOTER_FIELD,
   FOOTER_HEADER_BYTES,
   FOOTER_MAGIC,
+  FOOTER_VERSION,
   type FooterRun,
   INDEX_ENTRY_BYTES,
   LATENESS_MAX,
@@ -22,7 +24,6 @@ import {
   RUN_BYTES,
   RUN_FLAG,
   SEGMENT_HEADER_BYTES,
-  SPLIT_RUNS_VERSION,
   STORE_ID_BYTES,
   TAIL_BYTES,
   TAIL_CHECKED_TO,
@@ -101,7 +102,7 @@ export function checkVersion(
   version: number,
   position: number,
   objectKey: string,
-  known: number = SPLIT_RUNS_VERSION,
+  known: number = FOOTER_VERSION,
 ): void {
   if (version > known) throw segmentTooNew(objectKey, position, version, known);
   if (version < 1) throw segmentCorrupt(objectKey, position, `expected a format version from 1, found ${version}`);
@@ -201,13 +202,16 @@ function summaryProblem(run: FooterRun): string | undefined {
 function followProblem(run: FooterRun, last: FooterRun | undefined, version: number): string | undefined {
   if (last === undefined || run.streamId > last.streamId) return undefined;
   const isSplit = run.streamId === last.streamId && run.relative && last.relative;
-  if (isSplit && version >= SPLIT_RUNS_VERSION) return undefined;
+  if (isSplit && version >= SEGMENT_VERSIONS.splitRuns) return undefined;
   const absolute = !run.relative && !last.relative;
   const behind = run.streamId === last.streamId && absolute && run.firstOffset >= last.nextOffset;
   return behind ? undefined : `offset ${run.firstOffset} after offset ${last.nextOffset} of stream ${last.streamId}`;
 }
 
-/** Checks that a run's chunks fill its bytes, and that their offsets and latest timestamps never decrease. */
+/**
+ * Checks that a run's chunks fill its bytes, that their offsets and latest timestamps never decrease, and that they
+ * name only Bloom chunks of the run.
+ */
 function indexProblem(run: FooterRun, footer: SegmentFooter): string | undefined {
   const end = run.firstChunk + run.chunks;
   if (footer.chunkPosition(run.firstChunk) !== run.byteOffset) return 'a first chunk that lies elsewhere';
@@ -224,6 +228,10 @@ function indexProblem(run: FooterRun, footer: SegmentFooter): string | undefined
     if (!(offset >= firstOffset && offset <= run.nextOffset)) return `chunk ${index} with offset ${offset}`;
     const latest = footer.chunkLatestTimestamp(index);
     if (!(latest >= latestTimestamp)) return `chunk ${index} with a latest timestamp of ${latest}`;
+    const blooms = footer.bloomChunkOf(index);
+    if (blooms !== undefined && !(blooms < end && footer.isBloomChunk(blooms))) {
+      return `chunk ${index} with a Bloom filter in chunk ${blooms}`;
+    }
     firstOffset = offset;
     latestTimestamp = latest;
   }

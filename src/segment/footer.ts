@@ -96,7 +96,7 @@ export class SegmentFooter {
   chunk(index: number): IndexedChunk {
     assert(index >= 0 && index < this.chunks, 'a chunk of this segment');
     const at = this.#chunkAt(index);
-    const position = readUint64(this.#view, at + INDEX_FIELD.position);
+    const position = this.chunkPosition(index);
     const end = index + 1 < this.chunks ? this.chunkPosition(index + 1) : this.runsEnd;
     return {
       position,
@@ -108,7 +108,18 @@ export class SegmentFooter {
   }
 
   chunkPosition(index: number): number {
-    return readUint64(this.#view, this.#chunkAt(index) + INDEX_FIELD.position);
+    const at = this.#chunkAt(index) + INDEX_FIELD.position;
+    return this.#view.getUint32(at, true) + this.#view.getUint8(at + 4) * 2 ** 32;
+  }
+
+  /** Returns the index of the Bloom chunk that holds the chunk's filter, if it has one. A Bloom chunk gives its own. */
+  bloomChunkOf(index: number): number | undefined {
+    const count = this.#view.getUint32(this.#chunkAt(index) + INDEX_FIELD.blooms - 1, true) >>> 8;
+    return count === 0 ? undefined : index + count - 1;
+  }
+
+  isBloomChunk(index: number): boolean {
+    return this.bloomChunkOf(index) === index;
   }
 
   chunkFirstOffset(index: number): number {
@@ -123,8 +134,8 @@ export class SegmentFooter {
   chunkForOffset(run: FooterRun, offset: number): number | undefined {
     if (offset < run.firstOffset || offset >= run.nextOffset) return undefined;
     const end = run.firstChunk + run.chunks;
-    // A tracking chunk covers no offsets, and has the same first offset as the chunk of records after it. So take the
-    // last chunk that begins at or before `offset`.
+    // A tracking chunk or a Bloom chunk covers no offsets, and has the same first offset as the chunk of records after
+    // it. So take the last chunk that begins at or before `offset`.
     return partition(run.firstChunk, end, (index) => this.chunkFirstOffset(index) <= offset) - 1;
   }
 

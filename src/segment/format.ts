@@ -7,11 +7,12 @@
  *
  * A run is a sequence of chunks. A chunk has a header, a *body* that may be compressed, and an optional *trailer* of
  * tracking. The body holds *frames*, which are batches of one stream's records in the same encoding as in the WAL. A
- * *packed* body holds them as columns compressed with zstd. A *tracking chunk* has only tracking. A chunk *covers* a
- * range of offsets, some of which may have no record. In a *relative* run the offsets count from 0, because the
- * coordinator assigns the real first offset, the *base*, only at the commit. *User bytes* are the keys, values and
- * headers of records. The *object key* is the segment's name in the object store. The footer's *run table* has an entry
- * for each run, and its *chunk index* one for each chunk.
+ * *packed* body holds them as columns compressed with zstd. A *tracking chunk* has only tracking, and a *Bloom chunk*
+ * only the Bloom filters of earlier packed chunks. A chunk *covers* a range of offsets, some of which may have no
+ * record. In a *relative* run the offsets count from 0, because the coordinator assigns the real first offset, the
+ * *base*, only at the commit. *User bytes* are the keys, values and headers of records. The *object key* is the
+ * segment's name in the object store. The footer's *run table* has an entry for each run, and its *chunk index* one for
+ * each chunk.
  *
  * `SegmentWriter` writes front to back to a *sink*: the header, then each run's chunks, which `FrameChunker` fills,
  * then the footer and the tail, and last it commits the object. Readers fetch byte ranges from a *source*. A *scan*,
@@ -37,11 +38,8 @@ export const SEGMENT_MAGIC = 0x4753524d;
 export const FOOTER_MAGIC = 0x5446524d;
 export const TAIL_MAGIC = 0x4e45524d;
 export const SEGMENT_VERSION: number = SEGMENT_VERSIONS.plain;
-/**
- * The format version that writers put in the footer and the tail. Unlike the earlier version, it allows several
- * relative runs of one stream in a segment.
- */
-export const SPLIT_RUNS_VERSION: number = SEGMENT_VERSIONS.splitRuns;
+/** The format version that writers put in the footer and the tail. */
+export const FOOTER_VERSION: number = SEGMENT_VERSIONS.blooms;
 export const STORE_ID_BYTES = 16;
 
 export const SEGMENT_HEADER_BYTES = 64;
@@ -126,6 +124,11 @@ export const RUN_FLAG = {
 
 export const INDEX_FIELD = {
   position: 0,
+  /**
+   * These three bytes are 0 in a chunk without a Bloom filter. Otherwise they count the chunks from this one up to and
+   * including the Bloom chunk that holds its filter. A Bloom chunk names itself, so it has 1.
+   */
+  blooms: 5,
   firstOffset: 8,
   latestTimestamp: 16,
   checksum: 24,

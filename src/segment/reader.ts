@@ -7,6 +7,7 @@ import { SpareMemory } from '../base/spare-memory.ts';
 import { Turns } from '../base/turns.ts';
 import { memoryInPlace } from '../codec/in-place.ts';
 import { KIB } from '../limits/limits.ts';
+import { CHUNK_TYPE } from './chunk-format.ts';
 import { type StoredChunk, readStoredChunk } from './chunk-reader.ts';
 import { STREAM_READ_BYTES, streamChunks } from './chunk-stream.ts';
 import { segmentCorrupt } from './errors.ts';
@@ -55,8 +56,9 @@ export class SegmentReader {
   }
 
   /**
-   * Reads and checks the footer. Throws `ERR_MILLRACE_SEGMENT_CORRUPT`, `ERR_MILLRACE_FOREIGN_FILE` or
-   * `ERR_MILLRACE_FORMAT_TOO_NEW`, and what the source throws.
+   * Reads and checks the footer. Throws `ERR_MILLRACE_FOREIGN_FILE` for another store's segment,
+   * `ERR_MILLRACE_SEGMENT_CORRUPT` for corruption or a wrong key or checksum, `ERR_MILLRACE_FORMAT_TOO_NEW` for a newer
+   * format, and what the source throws.
    */
   static async open(source: SegmentSource, expected: ExpectedSegment): Promise<SegmentReader> {
     const { objectKey } = expected;
@@ -157,7 +159,10 @@ export class SegmentReader {
   #checkIndexed(chunk: StoredChunk, index: number): void {
     const { position, bytes, checksum } = this.footer.chunk(index);
     const stored = chunk.contentChecksum ^ this.footer.keyHash;
-    if (chunk.position === position && chunk.bytes.length === bytes && stored === checksum) return;
+    if (chunk.position === position && chunk.bytes.length === bytes && stored === checksum) {
+      if ((chunk.header.type === CHUNK_TYPE.blooms) === this.footer.isBloomChunk(index)) return;
+      throw segmentCorrupt(this.objectKey, position, `the index disagrees on whether chunk ${index} is a Bloom chunk`);
+    }
     const found = `${chunk.bytes.length} bytes with checksum ${stored.toString(16)} at ${chunk.position}`;
     const problem = `expected chunk ${index} of ${bytes} bytes with checksum ${checksum.toString(16)}, found ${found}`;
     throw segmentCorrupt(this.objectKey, position, problem);

@@ -26,6 +26,11 @@ export class RunTotals {
     this.#nextOffset = firstOffset;
   }
 
+  /** The offset at which the next chunk begins. */
+  get nextOffset(): number {
+    return this.#nextOffset;
+  }
+
   get chunks(): number {
     return this.#chunks;
   }

@@ -4,11 +4,14 @@
  */
 import { viewOf } from '../base/bytes.ts';
 import { Slicer } from '../base/slices.ts';
+import { mayHold, termsOf } from '../codec/bloom-filter.ts';
+import { CODEC } from '../codec/compression.ts';
 import { isMillraceError, type MillraceError } from '../errors/millrace-error.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../limits/limits.ts';
 import { FRAME_FLAG, FRAME_KIND } from '../record/frame-format.ts';
 import { walkFrames } from '../record/frame-reader.ts';
 import { walkRecords } from '../record/record-walk.ts';
+import { visitBlooms } from './bloom-chunk.ts';
 import { CHUNK_FLAG, CHUNK_TYPE } from './chunk-format.ts';
 import { chunkBody, type StoredChunk } from './chunk-reader.ts';
 import { segmentCorrupt } from './errors.ts';
@@ -110,6 +113,7 @@ class Verification {
 
   async #checkRun(reader: SegmentReader, run: FooterRun): Promise<void> {
     const totals = new RunTotals(run.streamId, run.firstOffset, run.relative);
+    const blooms = new BloomCheck(reader);
     const end = run.firstChunk + run.chunks;
     let index = run.firstChunk;
     let whole = true;
@@ -119,6 +123,7 @@ class Verification {
           const body = chunkBody(chunk, this.#body);
           checkFrames(chunk, body);
           if (whole) checkTotals(chunk, totals);
+          if (reader.footer.bloomChunkOf(index) !== undefined) await blooms.check(index, chunk, body, whole);
           this.#chunks += 1;
           if (!this.#uncounted.has(run.streamId)) this.#records += chunk.header.recordCount;
           index += 1;
@@ -133,6 +138,60 @@ class Verification {
     const counted = totals.footerRun(run.byteOffset, run.byteLength, run.firstChunk);
     if (await this.attempt(async () => checkSummary(reader.objectKey, run, counted))) this.#runs += 1;
   }
+}
+
+/** Checks that each chunk of a run has the Bloom filter that the index promises, and that no other filter is stored. */
+class BloomCheck {
+  readonly #reader: SegmentReader;
+  /**
+   * The filters of the Bloom chunks that were read ahead, by the index of the Bloom chunk and the first offset of the
+   * packed chunk. Each is removed when it has been checked. A corrupt Bloom chunk has `undefined`.
+   */
+  readonly #ahead = new Map<number, Map<number, Uint8Array> | undefined>();
+
+  constructor(reader: SegmentReader) {
+    this.#reader = reader;
+  }
+
+  /** Checks a chunk that names a Bloom chunk. `isWhole` says that all earlier chunks of the run have passed. */
+  async check(index: number, chunk: StoredChunk, body: Uint8Array, isWhole: boolean): Promise<void> {
+    const { header, objectKey, position } = chunk;
+    const named = this.#reader.footer.bloomChunkOf(index) as number;
+    if (named === index) {
+      const left = this.#ahead.get(index) ?? bloomsIn(chunk);
+      this.#ahead.delete(index);
+      if (isWhole && left.size > 0) throw segmentCorrupt(objectKey, position, 'a Bloom filter belongs to no chunk');
+      return;
+    }
+    if (!this.#ahead.has(named)) this.#ahead.set(named, await this.#read(named));
+    const blooms = this.#ahead.get(named);
+    if (blooms === undefined) return;
+    const bloom = blooms.get(header.firstOffset);
+    blooms.delete(header.firstOffset);
+    if (bloom === undefined || header.codec !== CODEC.packed)
+      throw segmentCorrupt(objectKey, position, `expected a packed chunk with a Bloom filter in chunk ${named}`);
+    if (!termsOf(body).every((term) => mayHold(bloom, term)))
+      throw segmentCorrupt(objectKey, position, `its Bloom filter in chunk ${named} lacks one of its keys or strings`);
+  }
+
+  async #read(index: number): Promise<Map<number, Uint8Array> | undefined> {
+    try {
+      return bloomsIn(await this.#reader.chunk(index));
+    } catch (error) {
+      // The corruption is reported once, when the Bloom chunk's own turn comes.
+      if (isMillraceError(error) && error.kind === 'corrupt') return undefined;
+      throw error;
+    }
+  }
+}
+
+function bloomsIn(chunk: StoredChunk): Map<number, Uint8Array> {
+  const blooms = new Map<number, Uint8Array>();
+  visitBlooms(chunk, (firstOffset, bloom) => {
+    if (blooms.has(firstOffset)) throw segmentCorrupt(chunk.objectKey, chunk.position, 'a chunk has two Bloom filters');
+    blooms.set(firstOffset, bloom);
+  });
+  return blooms;
 }
 
 function checkTotals(chunk: StoredChunk, totals: RunTotals): void {

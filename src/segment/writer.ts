@@ -1,19 +1,21 @@
 /**
- * Writes a segment front to back. Whatever the segment's size, the writer holds only two output buffers, one chunk and
- * the footer. It usually runs in a worker of a flush or a compaction job, and the thread must have awaited
- * `loadChecksum`, which loads the hash function. Callers either pass a chunk's body, or first *gather* it by copying
- * frames into `memory`.
+ * Writes a segment front to back. Whatever the segment's size, the writer holds only two output buffers, one chunk, the
+ * filters of two Bloom chunks and the footer. It usually runs in a worker of a flush or a compaction job, and the
+ * thread must have awaited `loadChecksum`, which loads the hash function. Callers either pass a chunk's body, or first
+ * *gather* it by copying frames into `memory`.
  *
  * Callers must await each call before the next. After any error only `abort` is allowed.
  */
 import { assert, AssertionError } from '../base/assert.ts';
 import { alignUp, PAGE_BYTES, viewOf, writeUint64 } from '../base/bytes.ts';
+import { bloomOf } from '../codec/bloom-filter.ts';
 import { xxh64Parts } from '../codec/checksum.ts';
 import { type ChunkMemory, giveBackChunkMemory, takeChunkMemory } from '../codec/chunk-memory.ts';
 import { CODEC } from '../codec/compression.ts';
 import { packFrames } from '../codec/packed-frames.ts';
 import { COMPRESSED_SHARE_MAX } from '../limits/limits.ts';
 import type { ChunkForm } from '../record/chunk-form.ts';
+import { bloomChunkHeader, RunBlooms } from './bloom-chunk.ts';
 import {
   CHUNK_ALIGNMENT,
   CHUNK_CHECKED_FROM,
@@ -31,10 +33,10 @@ import {
 import type { StoredChunk } from './chunk-reader.ts';
 import { FooterBuilder } from './footer-builder.ts';
 import {
+  FOOTER_VERSION,
   type FooterRun,
   objectKeyHash,
   type SegmentFacts,
-  SPLIT_RUNS_VERSION,
   STORE_ID_BYTES,
   TAIL_BYTES,
   TAIL_CHECKED_TO,
@@ -105,6 +107,7 @@ export class SegmentWriter {
   readonly #keyHash: bigint;
   readonly #output: PagedOutput;
   readonly #footer: FooterBuilder = new FooterBuilder();
+  readonly #blooms: RunBlooms = new RunBlooms();
   /** Reused for every chunk header. */
   readonly #header: Uint8Array = new Uint8Array(CHUNK_HEADER_BYTES);
   readonly #headerView: DataView = viewOf(this.#header);
@@ -174,6 +177,7 @@ export class SegmentWriter {
     const bytes = this.#build(run, chunk);
     if (bytes.length <= this.#output.room) this.#output.put(bytes);
     else await this.#output.putAll(bytes);
+    while (this.#blooms.isFull) await this.#addBloomChunk(run);
     this.#done();
   }
 
@@ -195,8 +199,9 @@ export class SegmentWriter {
   /**
    * Copies a chunk of another segment, which the caller has verified. If the chunk is relative and `base` is given, the
    * writer adds `base` to the offsets in the header, so that the copy is no longer relative. The body is never changed.
+   * A packed chunk gets `bloom` as its Bloom filter, or else the one that a later `carryBlooms` brings.
    */
-  async addStoredChunk({ bytes, contentChecksum }: StoredContent, base?: number): Promise<void> {
+  async addStoredChunk({ bytes, contentChecksum }: StoredContent, base?: number, bloom?: Uint8Array): Promise<void> {
     const run = this.#take();
     if (bytes.length > this.#output.room) await this.#output.settle();
     const stored = readChunkHeader(viewOf(bytes), 0);
@@ -217,16 +222,40 @@ export class SegmentWriter {
     const content = stays ? contentChecksum : xxh64Parts([this.#header.subarray(CHUNK_CHECKED_FROM), rest]);
     const checksum = content ^ this.#keyHash;
     this.#headerView.setBigUint64(CHUNK_FIELD.checksum, checksum, true);
+    if (header.codec === CODEC.packed && !run.relative) this.#blooms.add(this.chunks, header, bloom);
     await this.#append(run, header, checksum, [this.#header, rest]);
+    while (this.#blooms.isFull) await this.#addBloomChunk(run);
+    this.#done();
   }
 
-  /** Ends the open run, which holds at least one chunk. */
+  /** Takes over, from a verified Bloom chunk of another segment, the filters of the chunks that were copied from it. */
+  async carryBlooms(chunk: StoredChunk): Promise<void> {
+    const run = this.#take();
+    this.#blooms.carry(chunk);
+    while (this.#blooms.isFull) await this.#addBloomChunk(run);
+    this.#done();
+  }
+
+  /** Whether the open run has Bloom filters for `writeBlooms`. */
+  get hasBlooms(): boolean {
+    return this.#blooms.isDue;
+  }
+
+  /** Writes the remaining Bloom filters of the open run. This must come after the run's other chunks. */
+  async writeBlooms(): Promise<void> {
+    const run = this.#take();
+    while (this.#blooms.isDue) await this.#addBloomChunk(run);
+    this.#done();
+  }
+
+  /** Ends the open run, which holds at least one chunk. It drops the Bloom filters that have not been written. */
   endRun(): FooterRun {
     const totals = this.#take();
     assert(totals.chunks > 0, 'a run has chunks');
     const byteLength = this.#output.position - this.#runPosition;
     const run = totals.footerRun(this.#runPosition, byteLength, this.#footer.chunks - totals.chunks);
     this.#footer.addRun(run);
+    this.#blooms.clear();
     this.#lastRun = run;
     this.#run = undefined;
     this.#state = 'open';
@@ -316,9 +345,23 @@ export class SegmentWriter {
     memory.bytes.fill(0, trailerAt + trailer.length, end);
     const checksum = memory.checksum(at + CHUNK_CHECKED_FROM, end) ^ this.#keyHash;
     memory.view.setBigUint64(at + CHUNK_FIELD.checksum, checksum, true);
+    if (codec === CODEC.packed && !run.relative) this.#blooms.add(this.chunks, header, bloomOf(memory.body, header));
     memory.clear();
     this.#count(run, header, checksum);
     return memory.bytes.subarray(at, end);
+  }
+
+  /** Writes one Bloom chunk. It leaves `memory` alone, where the next chunk may be gathered already. */
+  async #addBloomChunk(run: RunTotals): Promise<void> {
+    const { body, indexes } = this.#blooms.take();
+    const header = bloomChunkHeader(run.streamId, run.nextOffset, body.length);
+    checkChunk(run, header);
+    writeChunkHeader(this.#headerView, 0, header);
+    const padding = ZEROS.subarray(0, chunkBytes(body.length, 0) - CHUNK_HEADER_BYTES - body.length);
+    const checksum = xxh64Parts([this.#header.subarray(CHUNK_CHECKED_FROM), body, padding]) ^ this.#keyHash;
+    this.#headerView.setBigUint64(CHUNK_FIELD.checksum, checksum, true);
+    await this.#append(run, header, checksum, [this.#header, body, padding]);
+    this.#footer.addBlooms(indexes);
   }
 
   #count(run: RunTotals, header: ChunkHeader, checksum: bigint): void {
@@ -343,7 +386,6 @@ export class SegmentWriter {
     } else {
       for (const part of parts) await this.#output.putAll(part);
     }
-    this.#done();
   }
 }
 
@@ -378,7 +420,7 @@ function sealTail(tail: Uint8Array, position: number, footer: readonly Uint8Arra
   const view = viewOf(tail);
   writeUint64(view, TAIL_FIELD.footerPosition, position);
   view.setUint32(TAIL_FIELD.footerBytes, built.bytes, true);
-  view.setUint16(TAIL_FIELD.version, SPLIT_RUNS_VERSION, true);
+  view.setUint16(TAIL_FIELD.version, FOOTER_VERSION, true);
   view.setUint32(TAIL_FIELD.magic, TAIL_MAGIC, true);
   const checksum = xxh64Parts([...footer, tail.subarray(0, TAIL_CHECKED_TO)]);
   view.setBigUint64(TAIL_FIELD.checksum, checksum, true);

@@ -105,7 +105,7 @@ async function checkRun(golden: GoldenSegment, corrupted: Uint8Array, run: Foote
 }
 
 export async function segmentSubjects(): Promise<Subject[]> {
-  const stores = { killed: 1, clean: 1, compacted: 1, diskless: 1, packed: 11 };
+  const stores = { killed: 1, clean: 1, compacted: 1, diskless: 1, packed: 11, blooms: 12 };
   const all: { store: string; name: string; golden: GoldenSegment }[] = [];
   for (const [store, version] of Object.entries(stores)) {
     const storeId = readIdentity(goldenFiles(store, version), ROOT);

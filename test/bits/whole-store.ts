@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMillraceError, open, type Store, type VerifyProblem } from '../../src/index.ts';
-import type { StreamContent } from '../golden/content.ts';
+import { plainRecord, type StreamContent } from '../golden/content.ts';
 import { copyGolden, filesBelow, goldenContent, goldenPath } from '../golden/fixtures.ts';
 import { collect } from '../support/test-store.ts';
 import { goldenFile } from './golden-files.ts';
@@ -17,23 +17,11 @@ export interface WholeStoreSubject extends Subject {
   readonly checkMissing: () => Promise<void>;
 }
 
-type GoldenRecord = StreamContent['records'][number];
-
 interface Corrupted {
   readonly dir: string;
   readonly golden: readonly StreamContent[];
   readonly file: string;
   readonly intact: Uint8Array;
-}
-
-function recordOf(record: {
-  offset: number;
-  timestamp: number;
-  key: Buffer | null;
-  value: Buffer | null;
-}): GoldenRecord {
-  const { offset, timestamp, key, value } = record;
-  return [offset, timestamp, key?.toString('latin1') ?? null, value?.toString('latin1') ?? null];
 }
 
 /** The records of a stream, `undefined` when reading them reports corruption. */
@@ -52,13 +40,20 @@ async function checkStream(store: Store, golden: StreamContent, lost: readonly V
   const held = lost.flatMap((problem) => problem.held ?? []).filter((range) => range.stream === golden.name);
   const isHeld = (offset: number): boolean =>
     held.some(({ firstOffset, nextOffset }) => offset >= firstOffset && offset < nextOffset);
-  const scanned = await tried(async () => (await collect(stream.read())).map(recordOf), '');
+  const scanned = await tried(async () => (await collect(stream.read())).map(plainRecord), '');
   if (scanned === undefined) assert.ok(held.length > 0, `${golden.name} was not read, and nothing of it is lost`);
   else assert.deepEqual(scanned, golden.records, golden.name);
+  for (const key of new Set([golden.records[1]?.[2] ?? null, golden.records.at(-1)?.[2] ?? null])) {
+    const options = { key: key === null ? null : Buffer.from(key, 'latin1') };
+    const found = await tried(async () => (await collect(stream.read(options))).map(plainRecord), '');
+    const expected = golden.records.filter((record) => record[2] === key);
+    if (found === undefined) assert.ok(held.length > 0, `${golden.name} was not read by a key`);
+    else assert.deepEqual(found, expected, golden.name);
+  }
   for (const expected of golden.records) {
     const found = await tried(async () => {
       const record = await stream.get(expected[0]);
-      return record === undefined ? null : recordOf(record);
+      return record === undefined ? null : plainRecord(record);
     }, '');
     if (found === undefined) assert.ok(isHeld(expected[0]), `offset ${expected[0]} of ${golden.name} lies elsewhere`);
     else assert.deepEqual(found, expected);
@@ -101,14 +96,14 @@ async function use({ dir, golden, file, intact }: Corrupted, corrupted: Uint8Arr
 
 /** Every file of the stores that were closed, which need no writer to be read. Copies them below `dir`. */
 export function wholeStoreSubjects(dir: string): WholeStoreSubject[] {
-  return ['clean', 'compacted', 'diskless'].flatMap((store) => {
+  return Object.entries({ clean: 1, compacted: 1, diskless: 1, blooms: 12 }).flatMap(([store, version]) => {
     const copy = join(dir, store);
-    copyGolden(store, copy);
-    const golden = goldenContent(store) as StreamContent[];
-    const files = filesBelow(goldenPath(store)).filter((file) => !file.startsWith('wal/'));
+    copyGolden(store, copy, version);
+    const golden = goldenContent(store, version) as StreamContent[];
+    const files = filesBelow(goldenPath(store, version)).filter((file) => !file.startsWith('wal/'));
     return files.map((file): WholeStoreSubject => {
       const path = join(copy, file);
-      const intact = goldenFile(store, file);
+      const intact = goldenFile(store, file, version);
       const kind = file.split('.').at(-1) ?? '';
       const donors = files.filter((other) => other !== file && other.endsWith(kind));
       const run = async (corrupted: Uint8Array | undefined): Promise<void> => {
@@ -123,7 +118,7 @@ export function wholeStoreSubjects(dir: string): WholeStoreSubject[] {
       return {
         name: `whole ${store}/${file}`,
         bytes: intact,
-        donors: donors.map((donor) => goldenFile(store, donor)),
+        donors: donors.map((donor) => goldenFile(store, donor, version)),
         check: (corrupted) => run(corrupted),
         checkMissing: () => run(undefined),
       };

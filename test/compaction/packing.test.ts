@@ -9,7 +9,8 @@ import type { PlanRequest } from '../../src/compaction/plan/plan-groups.ts';
 import type { ObjectFacts } from '../../src/compaction/view/view.ts';
 import type { OpenOptions, Stream } from '../../src/index.ts';
 import { MIB } from '../../src/limits/limits.ts';
-import { decodeGeneration } from '../../src/record/generation.ts';
+import { decodeGeneration, PACKED_FLAG } from '../../src/record/generation.ts';
+import { describeChunk } from '../../src/segment/describe.ts';
 import { until } from '../support/child-processes.ts';
 import { codecsByStream } from '../support/stored-codecs.ts';
 import { collect, StoreFolder } from '../support/test-store.ts';
@@ -103,6 +104,23 @@ test('a later merge copies packed chunks, and those that did not shrink', async 
     [2, 0],
     [0, 4],
   ]);
+});
+
+test('only a forced compaction gives Bloom filters to chunks that were packed without, and only once', async () => {
+  const world = await World.open();
+  const streamId = await world.stream('events');
+  world.generation = PACKED_FLAG + 1;
+  const records = Array.from({ length: 2_000 }, (_, index) => ({ value: event(index) }));
+  await world.append({ streamId, records, compression: 'zstd', frameRecords: 500, chunkFrames: 1 });
+  const types = async () => {
+    const { runs } = await world.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: MIB });
+    return Array.fromAsync(world.chunks(runs[0]!), (chunk) => describeChunk(chunk).blooms?.length ?? 'records');
+  };
+  const agent = world.agent();
+  world.clock.advance(HOUR);
+  assert.deepEqual([(await agent.compact()).jobs, await types()], [0, Array(4).fill('records')]);
+  assert.deepEqual([(await agent.compact(FORCE)).jobs, (await agent.compact(FORCE)).jobs], [1, 0]);
+  assert.deepEqual([world.jobs[0]?.result.counters.chunksPassed, await types()], [4, [...Array(4).fill('records'), 4]]);
 });
 
 test('background merges copy while appends are fast, and pack later', async (t) => {

@@ -6,7 +6,7 @@ import { compactionSettings } from '../../src/compaction/common/settings.ts';
 import type { FoundRun } from '../../src/coordinator/coordinator.ts';
 import type { JobPlan } from '../../src/coordinator/job.ts';
 import { CHUNK_RAW_BYTES_TARGET } from '../../src/limits/limits.ts';
-import { PACKED_FLAG } from '../../src/record/generation.ts';
+import { BLOOMS_FLAG, PACKED_FLAG } from '../../src/record/generation.ts';
 import { TRACKING_ENTRY, type TrackingEntry } from '../../src/record/tracking-format.ts';
 import { CHUNK_CHECKED_FROM } from '../../src/segment/chunk-format.ts';
 import { DAY, HOUR, keyed, latestOf, plain, World } from './world.ts';
@@ -50,7 +50,7 @@ suite('a merge', () => {
     assert.deepEqual([summary.jobs, summary.inputs, summary.outputs], [1, 5, 1]);
     assert.deepEqual([await world.read(a), await world.read(b)], before);
     const [object] = await world.coordinator.listObjects({});
-    assert.deepEqual([object?.generation, object?.liveRuns], [PACKED_FLAG + 1, 2]);
+    assert.deepEqual([object?.generation, object?.liveRuns], [PACKED_FLAG + BLOOMS_FLAG + 1, 2]);
     await world.check();
   });
 

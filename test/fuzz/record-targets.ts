@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { viewOf } from '../../src/base/bytes.ts';
+import { termsOf } from '../../src/codec/bloom-filter.ts';
 import { CODEC, compress, decompress } from '../../src/codec/compression.ts';
 import { packFrames } from '../../src/codec/packed-frames.ts';
 import { FRAME_FIELD, FRAME_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/record/frame-format.ts';
@@ -154,6 +155,7 @@ const columns: Target = {
     if (raw === undefined) return;
     assert.equal(raw.length, claimed, 'exactly what was claimed');
     readAll(new Uint8Array(raw));
+    assert.ok(termsOf(raw).length <= raw.length);
   },
 };
 

@@ -24,6 +24,8 @@ import {
 } from '../../src/segment/format.ts';
 import { SegmentReader } from '../../src/segment/reader.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
+import { BloomJudge } from '../../src/read/bloom-judge.ts';
+import { ReadFilter } from '../../src/read/read-filter.ts';
 import { decodeTracking } from '../../src/record/tracking-format.ts';
 import { goldenFile } from '../bits/golden-files.ts';
 import { filesBelow, goldenPath } from '../golden/fixtures.ts';
@@ -36,7 +38,7 @@ const OBJECT_KEY = 'a segment';
 const EXPECTED = { storeId: 'any', objectKey: OBJECT_KEY } as const;
 
 function segments(): Uint8Array[] {
-  return Object.entries({ clean: 1, compacted: 1, diskless: 1, packed: 11 }).flatMap(([store, version]) =>
+  return Object.entries({ clean: 1, compacted: 1, diskless: 1, packed: 11, blooms: 12 }).flatMap(([store, version]) =>
     filesBelow(goldenPath(store, version))
       .filter((name) => name.endsWith('.seg'))
       .map((name) => goldenFile(store, name, version)),
@@ -82,6 +84,7 @@ function useChunk(chunk: StoredChunk): void {
   assert.equal(body.length, chunk.header.rawBytes);
   if (chunk.header.type === CHUNK_TYPE.records) readAll(new Uint8Array(body), chunk.header.frameBase);
   decodeTracking(chunkTracking(chunk));
+  decoded(() => BloomJudge.of(ReadFilter.of({ key: 'key 2' }))?.excludedBy([chunk]));
 }
 
 function chunkTarget(all: readonly Uint8Array[]): Target {

@@ -32,7 +32,7 @@ function latin1(bytes: Buffer | null): string | null {
   return bytes === null ? null : bytes.toString('latin1');
 }
 
-function plainRecord({ offset, timestamp, key, value, headers }: StreamRecord): PlainRecord {
+export function plainRecord({ offset, timestamp, key, value, headers }: StreamRecord): PlainRecord {
   return [offset, timestamp, latin1(key), latin1(value), ...headers.map(([name, bytes]) => [name, latin1(bytes)])];
 }
 

@@ -12,7 +12,7 @@ import { BLOCK_MAGIC, readBlockHeader } from '../../src/ring/block-format.ts';
 import { TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { findBlocks } from '../../src/wal/scan.ts';
 import { readSlotHeader } from '../../src/wal/slot-format.ts';
-import { codecsByStream } from '../support/stored-codecs.ts';
+import { BLOOM_CHUNK, codecsByStream, holdsChunk } from '../support/stored-codecs.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { assertIncludes, contentOfGolden } from './content.ts';
 import { copyGolden, filesBelow, goldenContent, goldenPath, readBytes } from './fixtures.ts';
@@ -75,7 +75,8 @@ suite('golden stores', () => {
       const dir = scratch(t, name);
       await make(dir, scratch(t, 'scratch'));
       assert.deepEqual(new Set(manifestVersions(dir)), new Set([NEWEST_VERSION]), 'a new version needs golden stores');
-      for (const written of [...slotVersions(dir), ...tailVersions(dir)]) assert.equal(written, 2);
+      for (const written of slotVersions(dir)) assert.equal(written, 2);
+      for (const written of tailVersions(dir)) assert.equal(written, 3);
       // Before version 11, the default compression was LZ4.
       const asBefore = (key: string, value: unknown): unknown =>
         version < 11 && key === 'compression' && value === 'zstd' ? 'lz4' : value;
@@ -147,6 +148,20 @@ suite('golden stores', () => {
     await using store = await open({ dir, compaction: { maxAge: '36500d', tombstoneRetention: '36500d' } });
     assert.deepEqual(await codecsByStream(store, dir), { events: ['zstd'], fast: ['lz4'], users: ['zstd'] });
     assert.equal((await store.compact()).jobs, 0);
+  });
+
+  test('of version 12 have Bloom filters, through which each key and id is found', async (t) => {
+    const dir = scratch(t, 'blooms');
+    copyGolden('blooms', dir, 12);
+    assert.ok(holdsChunk(dir, BLOOM_CHUNK));
+    await using store = await open({ dir, compaction: { maxAge: '36500d' } });
+    const events = await store.stream('events');
+    for await (const { offset, key, value } of events.read()) {
+      const { id } = JSON.parse(String(value)) as { id: string };
+      const found = await Array.fromAsync(events.read({ key, where: { id } }), (record) => record.offset);
+      assert.deepEqual(found, [offset]);
+    }
+    assert.equal((await store.compact({ force: true })).jobs, 0);
   });
 
   test('are small enough to have every bit changed', () => {

@@ -16,7 +16,7 @@ import { open, type OpenOptions } from '../../src/index.ts';
 import { SLOT_CHECKED_BYTES, SLOT_VERSION_GROWING } from '../../src/wal/slot-format.ts';
 import { repairFooter } from '../segment/fixture.ts';
 import { CHUNK_VERSION } from '../../src/segment/chunk-format.ts';
-import { FOOTER_FIELD, SPLIT_RUNS_VERSION, TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
+import { FOOTER_FIELD, FOOTER_VERSION, TAIL_BYTES, TAIL_FIELD } from '../../src/segment/format.ts';
 import { coded, collect } from '../support/test-store.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { contentOfStore } from './content.ts';
@@ -115,7 +115,7 @@ const FILES: readonly NewerFile[] = [
     store: 'clean',
     file: '.seg',
     age: (bytes) => {
-      viewOf(bytes).setUint16(footerPosition(bytes) + FOOTER_FIELD.version, SPLIT_RUNS_VERSION + 1, true);
+      viewOf(bytes).setUint16(footerPosition(bytes) + FOOTER_FIELD.version, FOOTER_VERSION + 1, true);
       repairFooter(bytes, footerPosition(bytes));
     },
     use: get,
@@ -125,7 +125,7 @@ const FILES: readonly NewerFile[] = [
     store: 'clean',
     file: '.seg',
     age: (bytes) => {
-      viewOf(bytes).setUint16(bytes.length - TAIL_BYTES + TAIL_FIELD.version, SPLIT_RUNS_VERSION + 1, true);
+      viewOf(bytes).setUint16(bytes.length - TAIL_BYTES + TAIL_FIELD.version, FOOTER_VERSION + 1, true);
     },
     use: get,
   },

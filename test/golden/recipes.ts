@@ -18,6 +18,7 @@ import {
   makeMetadata,
   makeRefusedBatch,
 } from './event-recipes.ts';
+import { makeBlooms, makeBloomsBackup } from './bloom-recipes.ts';
 import { makeEnding, makeEndingBackup } from './ending-recipes.ts';
 import { makeTimed, makeTimedBackup } from './timed-recipes.ts';
 import { makeFeeds, makeJournalBackup, makeJournals, makeKilledFeeds } from './feed-recipes.ts';
@@ -255,6 +256,8 @@ export const RECIPES: readonly Recipe[] = [
   { name: 'backup', version: 10, holds: 'a backup with keyCompaction', make: makeTimedBackup },
   { name: 'packed', version: 11, holds: 'packed chunks with every kind of frame', make: makePacked },
   { name: 'backup', version: 11, holds: 'a backup with packed chunks', make: makePackedBackup },
+  { name: 'blooms', version: 12, holds: 'packed chunks with Bloom filters', make: makeBlooms },
+  { name: 'backup', version: 12, holds: 'a backup with Bloom filters', make: makeBloomsBackup },
 ];
 
 export const NEWEST_VERSION: number = Math.max(...RECIPES.map(({ version }) => version));

@@ -9,7 +9,7 @@ import type { Readable } from 'node:stream';
 import type { Random } from '../../src/base/random.ts';
 import { SESSION_TOKEN } from '../../src/store/directory/paths.ts';
 import { open, type WalCompression, type WalOptions } from '../../src/index.ts';
-import { holdsPackedChunk } from '../support/stored-codecs.ts';
+import { BLOOM_CHUNK, holdsChunk } from '../support/stored-codecs.ts';
 import { compressedBlocksIn } from '../golden/wal-blocks.ts';
 import type { Task } from './child.ts';
 import type { CuttableDisk } from './cuttable-disk.ts';
@@ -62,7 +62,7 @@ export interface Death {
 
 /**
  * Throws an assertion error when the store is not what it has to be. `compressed`: its WAL held such blocks. `packed`:
- * its segments held such chunks.
+ * its segments held such chunks, with Bloom filters.
  */
 export async function killRound(options: RoundOptions): Promise<Death & { compressed: boolean; packed: boolean }> {
   const { dir, scratch, random, expectation, disk } = options;
@@ -73,7 +73,7 @@ export async function killRound(options: RoundOptions): Promise<Death & { compre
   disk?.unmount();
   disk?.mount();
   const compressed = options.compression === 'always' && compressedBlocksIn(dir) > 0;
-  const death = { ...ending, compressed, packed: holdsPackedChunk(dir) };
+  const death = { ...ending, compressed, packed: holdsChunk(dir, BLOOM_CHUNK) };
   const copy = join(scratch, 'copy');
   // The first process may have been killed before it made anything.
   const copied = random.below(3) === 0 && existsSync(dir);

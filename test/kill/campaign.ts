@@ -47,7 +47,7 @@ export interface CampaignFigures {
   readonly atOperations: number;
   /** Of the kills, those that left compressed blocks in the WAL. */
   readonly compressed: number;
-  /** Of the kills, those that left packed chunks. */
+  /** Of the kills, those that left packed chunks with Bloom filters. */
   readonly packed: number;
   /** Records that were acknowledged, and found again. */
   readonly records: number;

@@ -7,7 +7,7 @@ import { FeedExpectation } from './feeds.ts';
 import { OwnedStream } from './owned-stream.ts';
 import type { Report } from './reports.ts';
 import { PublishingIds } from './publishing-ids.ts';
-import { readWhole } from './reading.ts';
+import { checkLookups, readWhole } from './reading.ts';
 import { markOf, type RecordMark, valueOf } from './values.ts';
 import { ownedNames, producedNames, sharedNames, type Workload } from './workloads.ts';
 
@@ -145,6 +145,7 @@ export class Expectation {
     const stream = await store.stream(name);
     const expected = this.#stream(name);
     const { info, content } = await readWhole(stream);
+    await checkLookups(stream, content);
     const { firstOffset, nextOffset, durableOffset, records } = info;
     if (this.#retained) expected.trimming = Math.max(expected.trimming, firstOffset);
     assert.ok(firstOffset >= expected.trimmed && firstOffset <= expected.trimming, `${name}: starts at ${firstOffset}`);

@@ -42,7 +42,7 @@ test('a process killed at any moment loses nothing that it was told is durable',
 test('a process killed while it compacts in small steps loses nothing', async () => {
   const { records, packed } = await runCampaign({ ...AFTER_EACH_STEP, seed: SEED });
   assert.ok(records > 0);
-  assert.ok(packed > 0, 'kills left packed chunks');
+  assert.ok(packed > 0, 'kills left packed chunks with Bloom filters');
 });
 
 test('after a kill, feeds have the records of their streams at the positions that followers saw', async () => {

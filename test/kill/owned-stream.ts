@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import type { Compression, Store } from '../../src/index.ts';
 import type { Content } from './expectation.ts';
-import { readWhole } from './reading.ts';
+import { checkLookups, readWhole } from './reading.ts';
 import { keyOf, markOf, valuesOf } from './values.ts';
 
 export type Step =
@@ -106,6 +106,7 @@ export class OwnedStream {
   async check(store: Store, name: string): Promise<Content> {
     const stream = await store.stream(name);
     const { info, content } = await readWhole(stream);
+    await checkLookups(stream, content);
     const { firstOffset, nextOffset } = info;
     const { compression, retention } = stream.config;
     this.forget(firstOffset);

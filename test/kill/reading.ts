@@ -1,4 +1,5 @@
 /** A stream read whole, in one piece. */
+import assert from 'node:assert/strict';
 import { isMillraceError, type Store, type Stream } from '../../src/index.ts';
 import type { Content } from './expectation.ts';
 
@@ -24,6 +25,18 @@ async function readOnce(stream: Stream): Promise<Content | undefined> {
     throw error;
   }
   return content;
+}
+
+/** Looks some records up by their keys, which takes them through the Bloom filters of packed chunks. */
+export async function checkLookups(stream: Stream, content: Content): Promise<void> {
+  for (const share of [0, 0.5, 0.99]) {
+    const record = await stream.get(content[Math.floor(share * content.length)]?.offset ?? 0);
+    if (record === undefined) continue;
+    const { key, offset } = record;
+    const found = await Array.fromAsync(stream.read({ key, onTrimmed: 'skip' }), (each) => each.offset);
+    // Retention or key compaction may have removed the record meanwhile.
+    assert.ok(found.includes(offset) || (await stream.get(offset)) === undefined, `${stream.name} hides ${offset}`);
+  }
 }
 
 /** All streams of a store, by name. */

@@ -201,12 +201,12 @@ describe('the identity of a segment', () => {
 
   it('includes the version: a newer one is not corruption', async () => {
     const inTail = await smallSegment();
-    inTail.writeUInt16LE(3, inTail.length - TAIL_BYTES + TAIL_FIELD.version);
+    inTail.writeUInt16LE(4, inTail.length - TAIL_BYTES + TAIL_FIELD.version);
     assert.equal((await openError(inTail)).code, 'ERR_MILLRACE_FORMAT_TOO_NEW');
 
     const inFooter = await smallSegment();
     const { footer } = await SegmentReader.open(new MemorySource(inFooter), EXPECTED);
-    inFooter.writeUInt16LE(3, footer.position + FOOTER_FIELD.version);
+    inFooter.writeUInt16LE(4, footer.position + FOOTER_FIELD.version);
     repairFooter(inFooter, footer.position);
     assert.equal((await openError(inFooter)).code, 'ERR_MILLRACE_FORMAT_TOO_NEW');
 
@@ -215,7 +215,7 @@ describe('the identity of a segment', () => {
     assert.throws(() => parseSegmentHeader(inHeader, EXPECTED), { code: 'ERR_MILLRACE_FORMAT_TOO_NEW' });
 
     const inChunk = await smallSegment();
-    inChunk.writeUInt16LE(4, footer.chunk(1).position + 12);
+    inChunk.writeUInt16LE(5, footer.chunk(1).position + 12);
     const reader = await SegmentReader.open(new MemorySource(inChunk), EXPECTED);
     await assert.rejects(reader.chunk(1), { code: 'ERR_MILLRACE_FORMAT_TOO_NEW' });
     assert.ok(chunkBody(await reader.chunk(2)).length > 0);

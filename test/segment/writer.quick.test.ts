@@ -270,14 +270,14 @@ describe('the segment writer refuses', () => {
     });
   }
 
-  it('several relative runs of a stream in any version but 2', async () => {
+  it('several relative runs of a stream in version 1', async () => {
     const { content } = await writeSegment(async (writer) => {
       for (const streamId of [5, 5]) await addRun(writer, streamId, 0, true);
     });
     const footerOf = async (bytes: Uint8Array) => (await SegmentReader.open(new MemorySource(bytes), EXPECTED)).footer;
     const split = Buffer.from(content);
     const { version, position } = await footerOf(split);
-    assert.deepEqual([version, split.readUInt16LE(split.length - TAIL_BYTES + TAIL_FIELD.version)], [2, 2]);
+    assert.deepEqual([version, split.readUInt16LE(split.length - TAIL_BYTES + TAIL_FIELD.version)], [3, 3]);
     split.writeUInt16LE(1, position + FOOTER_FIELD.version);
     repairFooter(split, position);
     await assert.rejects(footerOf(split), { code: 'ERR_MILLRACE_SEGMENT_CORRUPT', message: /claims offset 0 after/ });

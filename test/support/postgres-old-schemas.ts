@@ -21,7 +21,7 @@ const ADDITIONS = {
 
 export type Addition = keyof typeof ADDITIONS;
 
-/** SQL that turns a schema of version 6 into an older one, which must be able to hold its contents. */
+/** SQL that turns a new schema into an older one, which must be able to hold its contents. */
 export function turnBack(schema: string, version: 3 | 4 | 5, additions: readonly Addition[] = []): string {
   return [
     `SET LOCAL search_path = ${schema}`,

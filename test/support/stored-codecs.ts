@@ -24,10 +24,11 @@ export async function codecsByStream(store: Store, dir: string): Promise<Record<
 
 /** The magic and version of a packed chunk. */
 export const PACKED_CHUNK = Buffer.from('MRCK\x03\x00', 'latin1');
+export const BLOOM_CHUNK = Buffer.from('MRCK\x04\x00', 'latin1');
 
-/** Whether a file of the store's objects has a packed chunk. */
-export function holdsPackedChunk(dir: string): boolean {
+/** Whether a file of the store's objects has a chunk with this magic and version. */
+export function holdsChunk(dir: string, start: Buffer): boolean {
   const objects = join(dir, 'objects');
   const names = existsSync(objects) ? readdirSync(objects, { recursive: true, encoding: 'utf8' }) : [];
-  return names.some((name) => name.endsWith('.seg') && readFileSync(join(objects, name)).includes(PACKED_CHUNK));
+  return names.some((name) => name.endsWith('.seg') && readFileSync(join(objects, name)).includes(start));
 }

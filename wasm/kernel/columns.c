@@ -1,6 +1,6 @@
 /*
  * Turns the frames of a chunk into columns and back: see "Packed body" in docs/internals/formats/segment.md. It uses no
- * vectors, because every machine must be able to read what another has packed.
+ * vectors, because every machine must be able to read what another has packed. `bloom.h` builds a chunk's Bloom filter.
  */
 #include <stdint.h>
 
@@ -61,6 +61,8 @@ static inline u32 padded(u32 bytes) { return (bytes + 7) & ~7u; }
 static inline u32 present(u32 length) { return length == ABSENT ? 0 : length; }
 static inline u32 record_header_bytes(u32 flags) { return flags & FLAG_SPARSE ? 16 : 12; }
 static inline u32 prefix_bytes(u32 headers) { return headers ? KEY_PREFIX_BYTES + headers * HEADER_PREFIX_BYTES : 0; }
+
+#include "bloom.h"
 
 /* Only such frames are joined: an extension speaks of the records of its own frame. */
 static inline int is_plain(const Frame *frame) {

@@ -28,7 +28,7 @@ import { type BlockRow, Poll, type Within } from './polls.ts';
 import type { JobInputRecord, ObjectRecord } from './records.ts';
 import { toFoundRun, type KeyedRun } from './stream-queries.ts';
 import { CONSUMER_NAME_PREFIX } from '../../record/consumer-state.ts';
-import { PACKED_FLAG } from '../../record/generation.ts';
+import { BLOOMS_FLAG } from '../../record/generation.ts';
 
 const CUT_BLOCK_STREAMS = 1024;
 const IS_CUT = `(stream.first_offset > 0 OR stream.epoch > 0) AND run.records > 0
@@ -40,7 +40,7 @@ export async function listObjects(database: Database, filter: ObjectFilter): Pro
   const { objects, job_inputs } = database.tables;
   const text = `
     SELECT object.*, job_id FROM ${objects} AS object LEFT JOIN ${job_inputs} ON object_number = number
-    WHERE state = $1 AND generation % ${PACKED_FLAG} <= $2::bigint AND bytes <= $3 AND committed_at <= $4 AND key > $5
+    WHERE state = $1 AND generation % ${BLOOMS_FLAG} <= $2::bigint AND bytes <= $3 AND committed_at <= $4 AND key > $5
       ${filter.unclaimed === true ? 'AND job_id IS NULL' : ''}
     ORDER BY number LIMIT $6`;
   const { state = 'committed', maxGeneration = FAR, maxBytes = FAR, committedBefore = FAR, after = '' } = filter;

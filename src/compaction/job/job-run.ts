@@ -13,7 +13,7 @@ import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { ObjectStoreDescriptor } from '../../object/object-store.ts';
 import { isOutage, retryIf } from '../../object/retry.ts';
 import { isEarly } from '../../base/early-time.ts';
-import { decodeGeneration, isCompacted, keepsTombstones } from '../../record/generation.ts';
+import { decodeGeneration, hasBlooms, isCompacted, keepsTombstones } from '../../record/generation.ts';
 import { DateMarkers, undatedRunsOf } from '../common/date-markers.ts';
 import type { DeadEntries } from '../rewrite/page-rewriter.ts';
 import type { Layout, SerializedLayout } from '../rewrite/layout.ts';
@@ -262,7 +262,7 @@ class JobRun {
       tombstoneRetention: settings.tombstoneRetention,
       streamRetentions,
       compactedAt: await this.#commitTimes(inputs.filter(keepsTombstones)),
-      packedKeys: new Set(inputs.filter(({ isPacked }) => isPacked).map(({ key }) => key)),
+      packedKeys: new Set(this.#job.inputs.filter(({ generation }) => hasBlooms(generation)).map(({ key }) => key)),
       bytesPerSecond: settings.bytesPerSecond / settings.maxConcurrentJobs,
       memoryBytes: settings.jobBytes,
       mayWait: this.#environment.mayWait === true,

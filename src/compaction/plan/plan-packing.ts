@@ -1,6 +1,6 @@
 /**
  * Decides which jobs pack. Normally all do, unless merges are behind or appends are fast. An unpacked object that no
- * job takes gets a rewrite whose only purpose is packing.
+ * job takes gets a rewrite whose only purpose is packing. With `force`, so does a packed object without Bloom filters.
  */
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { isFirstGeneration } from '../../record/generation.ts';
@@ -27,8 +27,10 @@ export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
   const idleWorkers = Math.max(0, settings.maxConcurrentJobs - plans.length - Math.min(1, busy?.size ?? 0));
   const maxBytes = Math.min(room, freeBytes);
   const due = context.available.filter((object) => {
+    if (object.liveBytes > maxBytes) return false;
+    if (object.awaitsBlooms === true) return force;
     // The size of an object is a multiple of the page size, so packing cannot shrink an object of one page.
-    if (!object.awaitsPacking || object.cleanBytes <= PAGE_BYTES || object.liveBytes > maxBytes) return false;
+    if (!object.awaitsPacking || object.cleanBytes <= PAGE_BYTES) return false;
     const age = view.now - object.committedAt;
     return isLoaded ? age >= OVERDUE_AGE : force || !isFirstGeneration(object) || age >= settings.maxFirstGenerationAge;
   });

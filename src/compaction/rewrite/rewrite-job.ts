@@ -39,7 +39,7 @@ export interface RewriteJob {
   readonly streamRetentions?: ReadonlyMap<number, number>;
   /** By object key, the commit times of the compacted inputs with tombstones, whose age counts from that time. */
   readonly compactedAt: ReadonlyMap<string, number>;
-  /** The keys of the inputs that are packed. Default none. */
+  /** The keys of the inputs that are packed, and have Bloom filters. Default none. */
   readonly packedKeys?: ReadonlySet<string>;
   /** The limit on the bytes that the job reads per second. */
   readonly bytesPerSecond: number;

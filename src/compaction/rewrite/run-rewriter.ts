@@ -1,7 +1,8 @@
 /**
  * Writes one output run from its parents. A large chunk in which nothing changes is copied as it is stored. Any chunk
  * that loses records, or is large and has yet to be packed, is taken apart into frames, filtered, and built again. A
- * record's *ordinal* is its number among the stream's records whose keys the job compares.
+ * record's *ordinal* is its number among the stream's records whose keys the job compares. A packed chunk that is
+ * copied keeps its Bloom filter, which follows in a later chunk of its parent.
  *
  * Small chunks are decompressed, joined and compressed as one, so that bytes which repeat between them are compressed
  * too. Rejected designs:
@@ -11,7 +12,8 @@
  *   are all faster, but permanently store 1 to 8% more. The last also quadruples the footer's entries.
  */
 import { viewOf } from '../../base/bytes.ts';
-import { CODEC } from '../../codec/compression.ts';
+import { bloomOf } from '../../codec/bloom-filter.ts';
+import { CODEC, decompressForNow } from '../../codec/compression.ts';
 import type { MillraceError } from '../../errors/millrace-error.ts';
 import { CHUNK_RAW_BYTES_TARGET, PACKED_RAW_BYTES_MAX, SMALL_CHUNK_BYTES } from '../../limits/limits.ts';
 import { FrameFilter } from '../../record/frame-filter.ts';
@@ -20,7 +22,7 @@ import { type FrameHeader, walkFrames } from '../../record/frame-reader.ts';
 import { walkRecords } from '../../record/record-walk.ts';
 import { tombstoneDateOf, withTombstoneDate } from '../../record/tombstone-date.ts';
 import { CHUNK_TYPE, type ChunkType } from '../../segment/chunk-format.ts';
-import { chunkBody, type StoredChunk } from '../../segment/chunk-reader.ts';
+import { chunkBody, restored, type StoredChunk } from '../../segment/chunk-reader.ts';
 import { segmentCorrupt } from '../../segment/errors.ts';
 import type { FrameChunker } from '../../segment/frame-chunker.ts';
 import type { SegmentWriter } from '../../segment/writer.ts';
@@ -67,7 +69,7 @@ interface ChunkShare {
   readonly to: number;
   readonly base: number;
   readonly ordinal: number;
-  /** Whether the output is to be packed, and the chunk's object is not. */
+  /** Whether the output is to be packed, and the chunk's object is not, or has no Bloom filters. */
   readonly awaitsPacking: boolean;
   /** A chunk with fewer uncompressed bytes than this is joined with its neighbours. */
   readonly passedBytesMin: number;
@@ -130,6 +132,7 @@ export class RunRewriter {
     } else if (delta !== undefined) {
       await this.#addTracking(writer, run, CHUNK_TYPE.trackingDelta, delta, run.nextOffset);
     }
+    if (writer.hasBlooms) await writer.writeBlooms();
     writer.endRun();
   }
 
@@ -173,6 +176,7 @@ export class RunRewriter {
     selection: Selection | undefined,
   ): Promise<void> | undefined {
     const { type, codec, firstOffset, offsetSpan, frameBase, recordCount, rawBytes, trailerBytes } = chunk.header;
+    if (type === CHUNK_TYPE.blooms) return output.writer.carryBlooms(chunk);
     if (type !== CHUNK_TYPE.records) return undefined;
     this.#counters.recordsRead += recordCount;
     const end = firstOffset + offsetSpan;
@@ -186,7 +190,7 @@ export class RunRewriter {
     const isLarge = rawBytes >= passedBytesMin;
     const isFinal =
       codec === CODEC.packed ? isLarge || isAlone : isLarge && (!awaitsPacking || rawBytes > PACKED_RAW_BYTES_MAX);
-    if (whole && isFinal && trailerBytes === 0) return this.#passOn(output, chunk, base);
+    if (whole && isFinal && trailerBytes === 0) return this.#passOn(output, chunk, base, awaitsPacking);
     if (!whole || frameBase !== 0 || rawBytes > CHUNK_RAW_BYTES_TARGET || (isLarge && awaitsPacking)) {
       const taken = this.#takeApart(output, chunk, from, to, ordinal, whole ? undefined : selection);
       return taken.then(() => output.chunker.cover(Math.min(end, to)));
@@ -196,10 +200,17 @@ export class RunRewriter {
     return undefined;
   }
 
-  async #passOn({ writer, chunker }: OpenOutput, chunk: StoredChunk, base: number): Promise<void> {
+  async #passOn(
+    { writer, chunker }: OpenOutput,
+    chunk: StoredChunk,
+    base: number,
+    awaitsPacking: boolean,
+  ): Promise<void> {
     chunker.cover(chunk.header.firstOffset);
     if (chunker.pending) this.#counters.chunksWritten += await chunker.write();
-    await writer.addStoredChunk(chunk, base);
+    const needsBloom = awaitsPacking && chunk.header.codec === CODEC.packed;
+    const bloom = needsBloom ? bloomOf(restored(chunk, decompressForNow), chunk.header) : undefined;
+    await writer.addStoredChunk(chunk, base, bloom);
     chunker.skip(chunk.header.firstOffset + chunk.header.offsetSpan);
     this.#counters.chunksPassed += 1;
   }

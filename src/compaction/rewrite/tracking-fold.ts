@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { decodeTracking, encodeTracking, type TrackingEntry } from '../../record/tracking-format.ts';
 import { coalesce, TrackingState } from '../../record/tracking-state.ts';
-import { CHUNK_TYPE } from '../../segment/chunk-format.ts';
+import { CHUNK_TYPE, trackingBytesOf } from '../../segment/chunk-format.ts';
 import { chunkTracking, type StoredChunk } from '../../segment/chunk-reader.ts';
 import { segmentCorrupt } from '../../segment/errors.ts';
 import type { LayoutRun } from './layout.ts';
@@ -43,8 +43,7 @@ export async function foldTracking(reader: ParentReader, run: LayoutRun): Promis
 }
 
 function entriesOf(chunk: StoredChunk): TrackingEntry[] {
-  const { type, trailerBytes } = chunk.header;
-  if (type === CHUNK_TYPE.records && trailerBytes === 0) return [];
+  if (trackingBytesOf(chunk.header) === 0) return [];
   const entries = decodeTracking(chunkTracking(chunk));
   if (entries !== undefined) return entries;
   throw segmentCorrupt(chunk.objectKey, chunk.position, 'its tracking entries do not fit their length');

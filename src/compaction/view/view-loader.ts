@@ -8,7 +8,7 @@ import { CHANGED_STREAMS_MAX, type ConfigChanges, watchConfigs } from '../../coo
 import type { Coordinator, ObjectDescription } from '../../coordinator/coordinator.ts';
 import { isInlineKey } from '../../coordinator/object-key.ts';
 import { unlessAborted } from '../../errors/aborted.ts';
-import { decodeGeneration } from '../../record/generation.ts';
+import { decodeGeneration, hasBlooms } from '../../record/generation.ts';
 import { DeadRecords, type FooterReader } from './dead-records.ts';
 import { DeadRuns } from './dead-runs.ts';
 import { orphanedDeadlineOf, rewriteByOf } from './deadlines.ts';
@@ -85,6 +85,7 @@ export class ViewLoader {
         keyState,
         isPacked,
         awaitsPacking: hasZstd && !isPacked,
+        awaitsBlooms: hasZstd && isPacked && !hasBlooms(object.generation),
         committedAt,
         lastTimestamp,
         liveRuns,

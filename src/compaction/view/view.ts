@@ -8,6 +8,8 @@ export interface ObjectFacts extends Generation {
   readonly bytes: number;
   /** Whether the object is not packed, although it holds a stream with the compression `zstd`. */
   readonly awaitsPacking: boolean;
+  /** Whether it holds such a stream, and was packed before there were Bloom filters. Default false. */
+  readonly awaitsBlooms?: boolean;
   readonly committedAt: number;
   /** Largest timestamp of its records. */
   readonly lastTimestamp: number;

@@ -4,8 +4,8 @@
  * will want goes to the spill, either as *rows* of single records or as *blocks*, which here are aligned ranges of a
  * *remote* object, one in a bucket such as S3.
  *
- * A filter skips the same chunks as in a scan of a stream: by the footer before a chunk is read (`neededChunks`), and
- * by the chunk's header before it is decoded.
+ * A filter skips the same chunks as in a scan of a stream: by the footer and the Bloom filters before a chunk is read
+ * (`neededChunks`), and by the chunk's header before it is decoded.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, Slicer, sorted, visit } from '../../base/slices.ts';
@@ -13,15 +13,19 @@ import type { FoundRun } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { StoredChunk } from '../../segment/chunk-reader.ts';
+import { BloomJudge, skippingFilter } from '../../read/bloom-judge.ts';
 import type { Fetcher } from '../../read/fetch.ts';
 import {
   type ChunkIndex,
   type ChunkSpan,
+  type Excluded,
   isSmall,
+  mayMatch,
   type Request,
   REQUEST_BYTES_MAX,
   requestsOf,
   type RunPart,
+  type ScanPart,
   wholeSpan,
 } from '../../read/plan.ts';
 import type { ReadFilter } from '../../read/read-filter.ts';
@@ -40,7 +44,7 @@ const PIECE_CHUNKS_MAX = 32;
 /** Blocks are not copied to the spill if the window wants at least this share of their bytes. */
 const DENSE_SHARE = 0.75;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
-const WORK = { span: 1, take: 4, takenByte: 1 / 512, spillCall: 8, spilledByte: 1 / 256, row: 1 };
+const WORK = { span: 1, stage: 50, take: 4, takenByte: 1 / 512, spillCall: 8, spilledByte: 1 / 256, row: 1 };
 
 interface SpillingSource {
   readonly segments: Fetcher;
@@ -122,7 +126,7 @@ export class ScatteredChunks<Part extends RunPart> {
     for (const part of parts) {
       const { run, from, to } = part;
       if (!this.#taker.wants(part, from, to)) continue;
-      const filter = this.#taker.filter?.covers(run) === false ? this.#taker.filter : undefined;
+      const filter = skippingFilter(run, this.#taker.filter);
       const fitsRequest = filter === undefined ? run.byteLength <= REQUEST_BYTES_MAX : isSmall(run, segments.place);
       const isWanted = from <= run.firstOffset && to >= run.nextOffset && fitsRequest;
       // A small run is read whole, which saves finding out where its chunks lie. The size limit for that is lower in a
@@ -133,12 +137,16 @@ export class ScatteredChunks<Part extends RunPart> {
         continue;
       }
       const index = await segments.index(run);
-      const spans = filter === undefined ? index.chunks(part) : neededChunks(index, part, filter);
       const add = (span: ChunkSpan): void => {
         const piece = { part, span, index: filter && index };
         if (this.#wants(piece)) pieces.push(piece);
       };
-      await inSlices(visit(spans, WORK.span, add), this.#slicer);
+      const scan = { run, from, to, filter, reverse: false, readBytes: REQUEST_BYTES_MAX };
+      for await (const stage of BloomJudge.of(filter)?.stages(index, scan) ?? [scan]) {
+        const spans = filter === undefined ? index.chunks(part) : neededChunks(index, stage);
+        await inSlices(visit(spans, WORK.span, add), this.#slicer);
+        if (filter !== undefined) await this.#slicer.spend(WORK.stage);
+      }
     }
     return pieces;
   }
@@ -254,19 +262,24 @@ export class ScatteredChunks<Part extends RunPart> {
   /** Passes the piece's wanted chunks to the taker, and returns the work done. */
   #take({ part, span, index }: Piece<Part>, stored: Uint8Array): number {
     let work = WORK.take;
-    for (const chunk of this.#source.segments.chunksIn(part.run, span, stored)) {
+    let chunks = this.#source.segments.chunksIn(part.run, span, stored);
+    // A run that is read whole brings its Bloom chunk along.
+    const excluded = BloomJudge.of(this.#taker.filter)?.excludedBy((chunks = [...chunks]));
+    for (const chunk of chunks) {
       const { header } = chunk;
       const end = header.firstOffset + header.offsetSpan;
       index?.learn(chunk);
-      if (this.#mayMatch(chunk) && this.#taker.wants(part, header.firstOffset, end)) this.#taker.take(part, chunk);
+      if (this.#mayMatch(chunk, excluded) && this.#taker.wants(part, header.firstOffset, end))
+        this.#taker.take(part, chunk);
       work += WORK.takenByte * header.rawBytes;
       if (end >= part.to) break;
     }
     return work;
   }
 
-  #mayMatch({ header }: StoredChunk): boolean {
-    return header.recordCount > 0 && this.#taker.filter?.needs(header) !== false;
+  #mayMatch(chunk: StoredChunk, excluded: Excluded | undefined): boolean {
+    const { filter } = this.#taker;
+    return chunk.header.recordCount > 0 && (filter === undefined || mayMatch(chunk, filter, excluded));
   }
 
   /**
@@ -277,8 +290,10 @@ export class ScatteredChunks<Part extends RunPart> {
     const { segments, spill } = this.#source;
     if (spill.hasRows(part.run.objectKey, span) || !spill.admits(span.length)) return undefined;
     try {
-      const chunks = [...segments.chunksIn(part.run, span, stored)].filter(({ header }) => header.recordCount > 0);
-      if (!chunks.some((chunk) => this.#mayMatch(chunk))) return undefined;
+      const all = [...segments.chunksIn(part.run, span, stored)];
+      const excluded = BloomJudge.of(this.#taker.filter)?.excludedBy(all);
+      const chunks = all.filter(({ header }) => header.recordCount > 0);
+      if (!chunks.some((chunk) => this.#mayMatch(chunk, excluded))) return undefined;
       spill.keepRows(part.run.objectKey, span, rowsOf(span, chunks, this.#taker.recordTaker(part)));
       return chunks.reduce((work, { header }) => work + WORK.spilledByte * header.rawBytes, WORK.spillCall);
     } catch (error) {
@@ -289,10 +304,10 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 }
 
-/** The chunks of a part that a scan with this filter would read, one by one. */
-function* neededChunks(index: ChunkIndex, { run, from, to }: RunPart, filter: ReadFilter): Generator<ChunkSpan> {
-  for (const [span, isRead] of index.steps({ run, from, to, filter, reverse: false, readBytes: REQUEST_BYTES_MAX })) {
-    if (isRead) yield* index.chunks({ run, from: span.firstOffset, to: span.nextOffset });
+/** The chunks of a part that a scan with its filter would read, one by one. */
+function* neededChunks(index: ChunkIndex, part: ScanPart): Generator<ChunkSpan> {
+  for (const [span, isRead] of index.steps(part, part.excluded === undefined)) {
+    if (isRead) yield* index.chunks({ run: part.run, from: span.firstOffset, to: span.nextOffset });
   }
 }
 

@@ -184,6 +184,7 @@ export class TimeSeeker {
     return storedEnd;
   }
 
+  /** The scan may pass timely records in chunks that their Bloom filters exclude, since none of those matches. */
   async #firstTimely({ runs }: FoundRuns, from: number): Promise<number | undefined> {
     const { segments, loopShare } = this.#context;
     const filter = this.#filter;

@@ -132,7 +132,8 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
   test('the golden schema of version 6 opens whole, and a new schema is like it', async (t) => {
     const site = new Site(t);
     await server.script(goldenDump());
-    const store = await site.open({ takeOver: true }, { schema: 'golden', migrate: false });
+    const store = await site.open({ takeOver: true }, { schema: 'golden' });
+    assert.equal((await server.query('TABLE golden.schema_versions')).length, SCHEMA_VERSION);
     const orders = await store.stream('orders');
     assert.deepEqual([await texts(orders.read()), orders.config.metadata], [['a', 'b'], { team: 'billing' }]);
     assert.deepEqual([orders.config.compression, (await store.stream('new')).config.compression], ['lz4', 'zstd']);

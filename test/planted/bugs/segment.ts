@@ -24,8 +24,8 @@ export const SEGMENT_BUGS: readonly PlantedBug[] = [
   {
     name: 'chunk not held against the index',
     file: 'src/segment/reader.ts',
-    source: `if (chunk.position === position && chunk.bytes.length === bytes && stored === checksum) return;`,
-    replacement: `if (chunk.position === position) return;`,
+    source: `if (chunk.position === position && chunk.bytes.length === bytes && stored === checksum) {`,
+    replacement: `if (chunk.position === position) {`,
     breaks: 'a valid chunk of another time or length is not taken for the one that the footer names',
     caughtBy: test('segment/corruption', 'shows when a chunk is valid but of another time'),
   },
@@ -44,6 +44,22 @@ export const SEGMENT_BUGS: readonly PlantedBug[] = [
     replacement: `      undefined;`,
     breaks: 'what comes out of a footer can be looked up without further checks',
     caughtBy: test('segment/hostile', 'about its last timestamp'),
+  },
+  {
+    name: 'Bloom filter hides the start at a time',
+    file: 'src/read/plan.ts',
+    source: `lastTimestamp < filter.sought && excluded.has(firstOffset);`,
+    replacement: `excluded.has(firstOffset);`,
+    breaks: 'a read that skips chunks by their Bloom filters misses no match',
+    caughtBy: test('read/bloom-filters', 'does not hide the record at which a read starts by its time'),
+  },
+  {
+    name: 'Bloom filters of removed records are copied',
+    file: 'src/segment/bloom-chunk.ts',
+    source: `const index = this.#copied.get(firstOffset);`,
+    replacement: `const index = this.#copied.get(firstOffset) ?? this.#entries[0]?.index;`,
+    breaks: 'no bit of an erased record outlives it',
+    caughtBy: test('read/bloom-filters', 'filters go with copied chunks, and those of removed records go away'),
   },
   {
     name: 'expansion of LZ4 not bounded',
