@@ -1,4 +1,5 @@
 /** Checks the options `where` and `contains` of a read, and turns them into the tests that a value must pass. */
+import { types } from 'node:util';
 import { invalid, isPlainObject, shown } from '../errors/argument-checks.ts';
 import { quote } from '../errors/quote.ts';
 import { hasLostDigits } from './exact-number.ts';
@@ -159,7 +160,7 @@ function numberOf(value: unknown, subject: string, expected: string): number | b
     return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   }
   if (typeof value !== 'number' || !Number.isFinite(value)) {
-    const advice = value instanceof Date ? ': use getTime() or toISOString(), as the records have it' : '';
+    const advice = types.isDate(value) ? ': use getTime() or toISOString(), as the records have it' : '';
     throw invalid(`${subject} must be ${expected}, not ${shown(value)}${advice}`);
   }
   if (!hasLostDigits(value)) return value;

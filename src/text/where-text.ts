@@ -142,7 +142,8 @@ function whereOf(parts: Parts): Where {
   if (operator === '!~') throw invalid('there is no operator !~: use != to leave out whole values');
   if (name === undefined) {
     const meant = operator.includes('~') ? '~ for a part of a string, which takes no pattern' : `${operator[1]}=`;
-    throw refusal(`there is no operator ${operator}: use ${meant}`, path, operator.charAt(0), operator[1] + value);
+    const advice = `there is no operator ${operator}: use ${meant}`;
+    throw refusal(advice, path, operator.charAt(0), operator.slice(1) + value);
   }
   if (name === 'contains') return { [path]: { contains: textOf(parts, value, PART_MISREADINGS) } };
   if (name !== 'eq' && name !== 'ne') return { [path]: { [name]: boundOf(parts) } };
