@@ -40,7 +40,7 @@ export class Stretch implements Offsets, Place, TimeRange {
   lastTimestamp: number;
   /** The run that held all of its offsets at the last lookup, or `undefined` if the memtable did. */
   run: FoundRun | undefined;
-  /** The uncompressed bytes that its visits were allowed to read. */
+  /** Sets the size of its next visit. It is about the uncompressed bytes that the earlier ones have read. */
   visitedBytes: number = 0;
   readonly #reverse: boolean;
 

@@ -23,6 +23,8 @@ const HELD_BYTES_MAX: number = 64 * MIB;
 const CUTOFF_RECORDS_MAX = 16_384;
 /** A search without a cutoff probably wants all of a stretch, so it lets the first visit read this much. */
 const FIRST_VISIT_BYTES: number = 256 * KIB;
+/** However many streams there are, a visit may go on until its matches take this much. */
+const MATCH_BYTES_MIN: number = 96 * KIB;
 /** The most stretches that are visited at once in a bucket, where each request is slow. */
 const VISITS_MAX = 16;
 /** Beginning a visit, and skipping chunks, take as long as reading this many bytes. */
@@ -127,6 +129,7 @@ class Sweep implements Visitor {
   readonly firstBytes: number;
   readonly #scope: Scope;
   readonly #mode: SweepMode;
+  readonly #heldBytes: number;
   readonly #cutoff: Cutoff | undefined;
   /** By rank. */
   readonly #streams: SearchedStream[] = [];
@@ -145,11 +148,17 @@ class Sweep implements Visitor {
     this.firstBytes = cutoff === undefined ? FIRST_VISIT_BYTES : 0;
     this.#scope = scope;
     this.#mode = mode;
+    this.#heldBytes = heldBytes;
     this.#cutoff = cutoff;
     this.#queue = new StretchQueue(scope, this.#streams, new Sorter(scope, files, heldBytes / 4));
     this.#matches = new Sorter(scope, files, heldBytes);
     this.#lostObjects = new LostObjects(scope.context.coordinator);
     this.#truncations = scope.context.removals.truncations.now();
+  }
+
+  /** The matches of one visit of each stream then fit in memory with room to spare. */
+  get matchBytes(): number {
+    return Math.max(MATCH_BYTES_MIN, this.#heldBytes / 4 / this.#streams.length);
   }
 
   /** Returns true when it has delivered every match in the filter's times, and false if `maxScanBytes` has ended it. */

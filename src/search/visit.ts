@@ -20,15 +20,17 @@ import { UNFLUSHED_BYTES } from './survey.ts';
 const WHOLE_RUN_BYTES: number = 64 * KIB;
 /** The most uncompressed bytes that a visit reads, unless one chunk has more. */
 const VISIT_BYTES_MAX: number = 4 * MIB;
-/** A visit ends once its matches take this much, because they may have to wait for those of all other streams. */
-const MATCH_BYTES_MAX: number = 192 * KIB;
-const REQUEST_BYTES: number = 64 * KIB;
+/** A visit may read what the earlier ones have, divided by this. */
+const GROWTH = 4;
+const REQUEST_BYTES_MIN: number = 64 * KIB;
 /** The uncompressed bytes that a record takes beside its key, headers and value, roughly. */
 const RECORD_BYTES = 16;
 
 export interface Visitor {
   /** The uncompressed bytes that even the first visit of a stretch may read. Every visit reads at least one chunk. */
   readonly firstBytes: number;
+  /** A visit ends once its matches take this much, because they may have to wait for those of all other streams. */
+  readonly matchBytes: number;
   /** Takes the matches of a batch, which is valid only until the promise resolves. Returns the bytes that it keeps. */
   take(stretch: Stretch, batch: RecordBatch): Promise<number>;
 }
@@ -47,14 +49,19 @@ export async function visit(scope: Scope, stretch: Stretch, visitor: Visitor, me
   // A filter by content may let the scan skip far beyond the stop at no cost. Any other scan is told where to stop, so
   // that it fetches nothing in vain.
   const reach = filter.isByContent ? end : stop;
-  const options = { to: reverse ? stretch.to : reach, reverse, filter, memory, readBytes: REQUEST_BYTES };
+  // A scan reads one request ahead, so the requests are a small part of what the visit is to read.
+  const share = Math.abs(stop - (reverse ? stretch.to : stretch.from)) / (run.nextOffset - run.firstOffset);
+  const readBytes = REQUEST_BYTES_MIN * Math.ceil((share * run.byteLength) / 4 / REQUEST_BYTES_MIN);
+  const options = { to: reverse ? stretch.to : reach, reverse, filter, memory, readBytes };
   let matchBytes = 0;
   for await (const batch of context.segments.scan(run, reverse ? reach : stretch.from, options)) {
     matchBytes += await visitor.take(stretch, batch);
     if (chunks === undefined) moveTo(scope, stretch, reverse ? batch.firstOffset : batch.nextOffset);
     else chunks.movePast(batch);
+    const isFull = matchBytes >= visitor.matchBytes;
+    if (isFull) stretch.visitedBytes = Math.min(stretch.visitedBytes, GROWTH * matchBytes);
     const isAtStop = reverse ? stretch.to <= stop : stretch.from >= stop;
-    if (chunks !== undefined && (isAtStop || matchBytes >= MATCH_BYTES_MAX)) return chunks.narrowTimes();
+    if (chunks !== undefined && (isAtStop || isFull)) return chunks.narrowTimes();
   }
   moveTo(scope, stretch, reach);
   chunks?.narrowTimes();
@@ -117,7 +124,7 @@ class RunChunks {
   nextStop(firstBytes: number): number {
     const stretch = this.#stretch;
     const chunkBytes = rawBytesOf(this.#run) / this.#run.chunks;
-    const bytes = Math.min(VISIT_BYTES_MAX, Math.max(firstBytes, stretch.visitedBytes / 4));
+    const bytes = Math.min(VISIT_BYTES_MAX, Math.max(firstBytes, stretch.visitedBytes / GROWTH));
     const count = Math.max(1, Math.floor(bytes / chunkBytes));
     const [first, end] = this.#covering();
     stretch.visitedBytes += count * chunkBytes;
