@@ -10,7 +10,7 @@ import { hasTag, suiteOf } from './suites.mjs';
 
 const CLI = ['cli', 'package', 'restore', 'clients'];
 const WHOLE_STORE = ['store', 'bits', 'consume', 'kill/', 'stress'];
-const FEATURES = ['feeds', 'offsets', 'publishers', 'deletion', 'read-only'];
+const FEATURES = ['feeds', 'search', 'offsets', 'publishers', 'deletion', 'read-only'];
 /** The tests that exercise a component without having its name, by a word of their name or by a folder. */
 const EXERCISED_BY = new Map(
   Object.entries({

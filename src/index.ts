@@ -39,6 +39,9 @@ export type { JsonFeed, JsonFeedReadOptions, JsonFeedRecord } from './feeds/json
 export type { FeedReadFrom, FeedReadOptions, FeedRecord } from './feeds/read-options.ts';
 export type { FeedDescription, FeedInfo } from './record/feed-definition.ts';
 export type { FeedOptions } from './feeds/feed-rules.ts';
+export type { JsonSearchOptions, JsonSearchRecord, Search } from './search/search.ts';
+export type { SearchOptions, SearchRecord } from './search/search-options.ts';
+export type { SearchPosition } from './search/position.ts';
 export type { Batch } from './store/batch.ts';
 export type { AppendCondition } from './append/expected-offset.ts';
 export type { FieldCondition, FieldValue, Where } from './text/content-filter.ts';

@@ -21,7 +21,12 @@ test('a search takes few round trips, and survives the removals and merges of an
   const directory = temporaryDirectory();
   atEnd(t, () => directory.remove());
   const join = async (options: Partial<OpenOptions>): Promise<Store> => {
-    const store = await open({ wal: false, objects: directory.path, coordinator: postgres(server.options), ...options });
+    const store = await open({
+      wal: false,
+      objects: directory.path,
+      coordinator: postgres(server.options),
+      ...options,
+    });
     atEnd(t, () => store.close());
     return store;
   };

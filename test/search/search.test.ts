@@ -76,7 +76,15 @@ test('the JSON form parses values, and its limit counts only the valid ones', as
   const values = ['{"n":0}', 'bad', 'bad', '{"n":3}', '{"n":4}'];
   await fill(store, 1, 5, (_, index) => ({ timestamp: T0 + index, value: values[index]! }));
   const [first] = await Array.fromAsync(store.search({ limit: 1 }).json());
-  assert.deepEqual(first, { stream: 's0', offset: 0, timestamp: T0, key: null, value: { n: 0 }, headers: [], epoch: 0 });
+  assert.deepEqual(first, {
+    stream: 's0',
+    offset: 0,
+    timestamp: T0,
+    key: null,
+    value: { n: 0 },
+    headers: [],
+    epoch: 0,
+  });
   await assert.rejects(
     Array.fromAsync(store.search().json()),
     coded('ERR_MILLRACE_INVALID_ARGUMENT', 'offset 1 of s0', "json({ onInvalid: 'skip' })"),
