@@ -81,7 +81,10 @@ export class SequenceFile {
 
   /** After the last part, it closes the file and returns `undefined`. */
   async readPart(): Promise<Uint8Array | undefined> {
-    if (this.unread === 0) return void this.close();
+    if (this.unread === 0) {
+      this.close();
+      return undefined;
+    }
     const header = viewOf(await this.#read(HEADER.end));
     const rows = await this.#read(Math.min(this.unread, header.getUint32(HEADER.length, true)));
     if (xxh64(rows) === header.getBigUint64(HEADER.checksum, true)) return rows;

@@ -154,9 +154,10 @@ export class Sorter {
       this.#heldBytes -= SEQUENCE_BYTES + sequence.rows.length;
     } else {
       return sequence.file.readPart().then((rows) => {
-        if (rows === undefined) return sequences.removeFirst();
+        sequences.removeFirst();
+        if (rows === undefined) return;
         sequence.begin(rows);
-        return sequences.replaceFirst(sequence);
+        sequences.add(sequence);
       });
     }
     return undefined;

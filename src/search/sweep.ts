@@ -177,7 +177,7 @@ class Sweep implements Visitor {
       if (next === undefined) return true;
       if (this.#mode === 'ordered') this.#moveBefore(next);
       if (progress.hasMoved) repeatedBytes = Math.min(repeatedBytes, progress.scannedBytes);
-      if (progress.scannedBytes >= Math.max(maxScanBytes, 2 * repeatedBytes) && progress.hasMoved) return false;
+      if (progress.scannedBytes >= Math.max(maxScanBytes, 2 * repeatedBytes)) return false;
       await this.#visitFirst();
       await this.#matches.spillIfFull();
       if (this.#counted > 0) yield new Matches([], this.#counted);
@@ -294,9 +294,12 @@ class Sweep implements Visitor {
     const visits = stretches.map((stretch, at) => this.#visit(stretch, (this.#memories[at] ??= new BatchMemory())));
     const failure = (await Promise.allSettled(visits)).find((outcome) => outcome.status === 'rejected');
     for (const stretch of stretches) queue.putBack(stretch);
-    if (failure === undefined) return this.#lostObjects.found();
-    await this.#lostObjects.lookAgain(failure.reason);
-    queue.forgetRuns();
+    if (failure === undefined) {
+      this.#lostObjects.found();
+    } else {
+      await this.#lostObjects.lookAgain(failure.reason);
+      queue.forgetRuns();
+    }
   }
 
   async #visit(stretch: Stretch, memory: BatchMemory): Promise<void> {

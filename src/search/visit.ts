@@ -61,7 +61,9 @@ export async function visit(scope: Scope, stretch: Stretch, visitor: Visitor, me
     const isFull = matchBytes >= visitor.matchBytes;
     if (isFull) stretch.visitedBytes = Math.min(stretch.visitedBytes, GROWTH * matchBytes);
     const isAtStop = reverse ? stretch.to <= stop : stretch.from >= stop;
-    if (chunks !== undefined && (isAtStop || isFull)) return chunks.narrowTimes();
+    if (chunks === undefined || !(isAtStop || isFull)) continue;
+    chunks.narrowTimes();
+    return;
   }
   moveTo(scope, stretch, reach);
   chunks?.narrowTimes();

@@ -151,7 +151,7 @@ async function worldOf(t: TestContext, kind: Kind): Promise<World> {
 function matching(records: readonly SearchRecord[], options: SearchOptions): SearchRecord[] {
   const { prefix = '', since = -Infinity, until = Infinity, reverse, after, where = {}, key, contains = '' } = options;
   const found = records.filter((record) => {
-    const fields = JSON.parse(String(record.value));
+    const fields = JSON.parse(String(record.value)) as Record<string, unknown>;
     if (!record.stream.startsWith(prefix) || record.timestamp < +since || record.timestamp >= +until) return false;
     if (after !== undefined && byPosition(record, after) * (reverse ? -1 : 1) <= 0) return false;
     if (key !== undefined && String(record.key) !== key) return false;
@@ -162,7 +162,7 @@ function matching(records: readonly SearchRecord[], options: SearchOptions): Sea
 }
 
 function idOf({ value }: SearchRecord): number {
-  return JSON.parse(String(value)).id;
+  return (JSON.parse(String(value)) as { id: number }).id;
 }
 
 async function checkAtRest(world: World, records: readonly SearchRecord[]): Promise<number> {
