@@ -5,10 +5,13 @@ import { runInThisContext } from 'node:vm';
 import type { Store } from '../../src/index.ts';
 import { served } from '../server/server-fixture.ts';
 import { numbered, openStore, texts } from '../support/test-store.ts';
-import { pageAt } from './snippets.ts';
+import { recipeWith } from './snippets.ts';
 
-const code = pageAt('docs/guides/recipes.md').snippets.find((each) => each.code.includes('function forward('))?.code;
-const forward = runInThisContext(`(${code})`) as (store: Store, name: string, url: URL) => Promise<void>;
+const forward = runInThisContext(`(${recipeWith('forward')})`) as (
+  store: Store,
+  name: string,
+  url: URL,
+) => Promise<void>;
 
 test('records arrive once and whole, from a compacted stream and from a wiped device', async (t) => {
   const hub = await served(t);

@@ -40,6 +40,11 @@ export function pageAt(path: string): Page {
   return { path, snippets };
 }
 
+/** The snippet of the recipes that declares a function. */
+export function recipeWith(name: string): string {
+  return pageAt('docs/guides/recipes.md').snippets.find(({ code }) => code.includes(`function ${name}(`))!.code;
+}
+
 /** A fragment that begins with `// fragment: the file NAME` is a module that other fragments may import. */
 export function fileNameOf(code: string): string | undefined {
   return /^\s*\/\/ fragment: the file (\S+)$/m.exec(code)?.[1];
