@@ -20,6 +20,10 @@ import { turnBack } from '../support/postgres-old-schemas.ts';
 import { findPostgres, fromVersion, PostgresServer } from '../support/postgres-server.ts';
 import { temporaryDirectory } from '../support/temporary-directory.ts';
 import { CliHost, type CliProcess, finished, MAIN, nextLines, runCli, startCli, succeed } from './cli-process.ts';
+import { open } from '../../src/index.ts';
+import { postgres } from '../../src/postgres.ts';
+import { serve } from '../../src/server.ts';
+import { fail, start } from '../consume/running.ts';
 
 const programs = findPostgres();
 const BATCH = JSON.stringify({ appends: [{ stream: 's', expectedOffset: 2, records: [{ value: 'c' }] }] });
@@ -194,11 +198,29 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     const flags = '--rate 100 --seconds 1 --warm-up 0 --streams 2 --threshold rate>0 --verify --remove --json'.split(
       ' ',
     );
-    const printed = await succeed(['load', ...place, ...flags]);
+    const { code, stdout: printed, stderr } = await runCli(['load', ...place, ...flags]);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /their objects, about [\d.]+ kB, stay in the bucket for 36h/);
     assert.match(printed, /"verification":\{"ok":true,"acknowledged":100,"read":100,/);
     assert.doesNotMatch(printed, /postgresql:/);
     assert.deepEqual((await host.succeed(['ls', ...place])).match(/load-\S+/g), ['load-00000']);
     assert.equal(await host.succeed(['read', 'load-00000', ...place]), 'kept\n');
+  });
+
+  test('load judges the consumers of other processes, and a server tells what a removal leaves', async (t) => {
+    const place = placeOf('guarded');
+    const coordinator = postgres({ ...database.options, schema: 'guarded' });
+    await using store = await open({ wal: false, coordinator, objects: place[3]!, compaction: { deleteGrace: '2h' } });
+    await using server = await serve(store, { port: 0 });
+    const service = start(t, await store.feed('all', { prefix: '' }), (_, { attempt }) => attempt > 1 || fail());
+    const flags = '--rate 20 --seconds 1 --warm-up 0 --remove --threshold rate>0 --threshold consumer.drain<60s';
+    for (const target of [place, [server.url]]) {
+      const { code, stdout, stderr } = await runCli(['load', ...target, ...flags.split(' ')]);
+      assert.equal(code, 0, stdout + stderr);
+      assert.match(stdout, /Consumers: they caught up .*\n.*\nc +feed all +\d+ +0 +20\n/);
+      assert.match(stderr, /about [\d.]+ kB, stay in the bucket for 2h/);
+    }
+    await service.stop();
   });
 
   test('load prints its result after a signal, although the database stalls', async (t) => {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Warn } from '../../text/input-forms.ts';
 import { CONNECT_SILENCE_MAX } from './connection-pool.ts';
+import type { ConsumerWatch } from './consumer-watch.ts';
 import type { Follower } from './follower.ts';
 import { connectionsOf } from './plan.ts';
 import type { LoadSource } from './sender.ts';
@@ -18,19 +19,20 @@ interface Connecting {
   readonly settings: LoadSettings;
   readonly signal: AbortSignal;
   readonly warn: Warn;
+  readonly watch?: ConsumerWatch | undefined;
 }
 
 /** Keeps all connections or none: at a server's limit, idle ones would lock out other threads and other clients. */
 export async function connect(
   { connections }: Target,
   senders: readonly LoadSource[],
-  { settings, signal, warn }: Connecting,
+  { settings, signal, warn, watch }: Connecting,
 ): Promise<void> {
   if (connections === undefined) return;
   const each = connectionsOf(settings) ?? 0;
   const threads = senders.flatMap((sender) => sender.connections ?? []);
-  // One more is for the statistics.
-  const here = (threads.length === 0 ? each : 0) + settings.followers + 1;
+  // One more is for the statistics, and another for the surveys of consumers.
+  const here = (threads.length === 0 ? each : 0) + settings.followers + (watch === undefined ? 1 : 2);
   let refusal = await connections.open(here, signal);
   for (const thread of threads) refusal ??= await thread.open(each, signal);
   if (refusal === undefined) return;

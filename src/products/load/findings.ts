@@ -1,11 +1,21 @@
-/** Thresholds, verification, search and baseline in words and rows, for both the terminal and the report. */
+/** Thresholds, consumers, verification, search and baseline in words and rows, for the terminal and the report. */
 import { count, counted } from '../command/text.ts';
 import { significant } from '../report/format.ts';
 import type { Percentiles } from './histogram.ts';
 import { failsByVerdict } from './outcome.ts';
-import type { LoadComparison, LoadResult, LoadSearch, LoadThreshold, LoadTrial, LoadVerification } from './result.ts';
-import { unitOf } from './thresholds.ts';
+import type {
+  LoadComparison,
+  LoadConsumers,
+  LoadResult,
+  LoadSearch,
+  LoadThreshold,
+  LoadTrial,
+  LoadVerification,
+} from './result.ts';
+import { isOnConsumers, isWhole, unitOf } from './thresholds.ts';
 import { windowFlags } from './verdict.ts';
+
+const CONSUMER_ROWS_MAX = 10;
 
 export interface Finding {
   readonly title: string;
@@ -17,11 +27,13 @@ export interface Finding {
 }
 
 export function findingsOf(result: LoadResult): Finding[] {
-  const { search, thresholds, verification, baseline } = result;
+  const { search, thresholds, verification, baseline, consumers } = result;
+  const showsConsumers = consumers !== undefined && (consumers.list.length > 0 || thresholds.some(isOnConsumers));
   return [
     baseline && baselineFinding(baseline),
     search && searchFinding(search, result),
     verification && verificationFinding(verification),
+    showsConsumers ? consumerFinding(consumers, result) : undefined,
     thresholds.length > 0 ? thresholdFinding(thresholds) : undefined,
   ].filter((finding) => finding !== undefined);
 }
@@ -40,8 +52,9 @@ export function outcomeText(result: LoadResult): string {
   return `The test failed: see the ${causes.join(' and the ') || 'verdict'}.`;
 }
 
-export function trialText({ rate, latency, passed, reasons }: LoadTrial): string {
-  return `${count(rate)} records/s: p99 ${timeText(latency, 'p99')} ms, ${passed ? 'passed' : reasons.join(', ')}`;
+export function trialText({ rate, latency, consumers, passed, reasons }: LoadTrial): string {
+  const lag = consumers === undefined ? '' : `, lag ${figureText(consumers.lag, 'records')}`;
+  return `${count(rate)} records/s: p99 ${timeText(latency, 'p99')} ms${lag}, ${passed ? 'passed' : reasons.join(', ')}`;
 }
 
 function searchFinding(
@@ -50,6 +63,7 @@ function searchFinding(
 ): Finding {
   const named = (['p90', 'p95'] as const).filter((at) => thresholds.some(({ metric }) => metric === at));
   const percentiles = ['p50', ...named, 'p99'] as const;
+  const consumerHeading = thresholds.some(isOnConsumers) ? ['lag', 'drain ms'] : [];
   const cause = interrupted ?? error;
   const sofar = cause === undefined ? '' : ` before the search was cut short (${cause})`;
   const found =
@@ -59,6 +73,7 @@ function searchFinding(
   const threads = settings.target === 'shared' ? '' : ', --threads';
   const limits = {
     store: `the store was the limit${window}`,
+    consumers: "the target's consumers were the limit",
     followers: "the followers were the limit, which run on the generator's main thread",
     generator: `the generator, not the store, was the limit: try a larger --batch${threads} or fewer --followers`,
   };
@@ -66,11 +81,12 @@ function searchFinding(
     title: 'Search',
     summary: limitedBy === null ? found : `${found}; ${limits[limitedBy]}`,
     isGood: maxRate !== null && cause === undefined,
-    heading: ['records/s', 'achieved', ...percentiles.map((at) => `${at} ms`), 'result'],
-    rows: byRate(trials).map(({ rate, achievedRate, latency, passed, reasons }) => [
+    heading: ['records/s', 'achieved', ...percentiles.map((at) => `${at} ms`), ...consumerHeading, 'result'],
+    rows: byRate(trials).map(({ rate, achievedRate, latency, consumers, passed, reasons }) => [
       count(rate),
       significant(achievedRate),
       ...percentiles.map((at) => timeText(latency, at)),
+      ...(consumers === undefined ? [] : [figureText(consumers.lag, 'records'), figureText(consumers.drain, 'ms')]),
       passed ? 'passed' : reasons.join(', '),
     ]),
   };
@@ -115,6 +131,36 @@ function verificationFinding(verification: LoadVerification): Finding {
   };
 }
 
+function consumerFinding(consumers: LoadConsumers, { settings, thresholds }: LoadResult): Finding {
+  const { drain, waited, failures: total, uncoveredStreams, list } = consumers;
+  const lacksCount = total === null && thresholds.some(({ metric }) => metric === 'consumer.failures');
+  const isLocked = settings.target === 'directory';
+  const parts = [
+    drain === null
+      ? `they had not caught up ${significant(waited)} ms after the last record`
+      : `they caught up ${significant(drain)} ms after the last record`,
+    ...(uncoveredStreams > 0 ? [`${counted(uncoveredStreams, 'stream')} had none`] : []),
+    ...(lacksCount ? ['only those of millrace/consume count failures'] : []),
+    ...(list.length > CONSUMER_ROWS_MAX ? [`${count(list.length - CONSUMER_ROWS_MAX)} more are not shown`] : []),
+  ];
+  const none = `none was seen on the streams ${settings.prefix}* or on a feed that covers them`;
+  const locked = isLocked ? "; none can run while the test holds the directory, so test your service's URL" : '';
+  return {
+    title: 'Consumers',
+    summary: (list.length === 0 ? none : parts.join('; ')) + locked,
+    heading: ['consumer', 'reads', 'highest lag', 'left', 'failures'],
+    rows: list
+      .slice(0, CONSUMER_ROWS_MAX)
+      .map(({ reference, feed, lag, left, failures }) => [
+        reference,
+        feed === undefined ? 'streams' : `feed ${feed}`,
+        count(lag),
+        count(left),
+        figureText(failures, 'attempts'),
+      ]),
+  };
+}
+
 function thresholdFinding(thresholds: readonly LoadThreshold[]): Finding {
   const missed = thresholds.filter(({ met }) => !met).map(({ threshold }) => threshold);
   return {
@@ -136,5 +182,5 @@ export function timeText(times: Percentiles, at: keyof Percentiles): string {
 }
 
 function figureText(value: number | null, unit: LoadThreshold['unit']): string {
-  return value === null ? '-' : unit === 'records' ? count(value) : significant(value);
+  return value === null ? '-' : isWhole(unit) ? count(value) : significant(value);
 }

@@ -1,5 +1,6 @@
 /** Whether a test has passed. Pure. */
 import { isComplete, type LoadResult } from './result.ts';
+import { isOnSpeed } from './thresholds.ts';
 import { backlog, shortfall, slowFollowers } from './verdict.ts';
 
 type Judged = Omit<LoadResult, 'outcome'>;
@@ -13,14 +14,12 @@ export function outcomeOf(result: Judged): LoadResult['outcome'] {
   return failsByVerdict(result) ? 'failed' : 'passed';
 }
 
-/** A threshold on errors replaces the rule that there must be none, and any other replaces the limits on speed. */
+/** A threshold on errors replaces the rule that there must be none, and one on speed replaces the limits on speed. */
 export function failsByVerdict(result: Judged): boolean {
   const { thresholds, verdict, search } = result;
   if (result.sent === 0) return true;
   if (!isComplete(result) && thresholds.every(({ metric }) => metric !== 'errors')) return true;
   // A search has judged the speed of its trials.
-  if (verdict.keptUp !== false || search !== undefined || thresholds.some(({ metric }) => metric !== 'errors')) {
-    return false;
-  }
+  if (verdict.keptUp !== false || search !== undefined || thresholds.some(isOnSpeed)) return false;
   return [...shortfall(result, verdict), ...backlog(result), ...slowFollowers(result)].length > 0;
 }

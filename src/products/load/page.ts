@@ -10,9 +10,15 @@ import { percentileScale } from '../report/scale.ts';
 import { byRate, type Finding, findingsOf, outcomeText, timeText } from './findings.ts';
 import type { Percentiles } from './histogram.ts';
 import type { LoadResult, LoadSample } from './result.ts';
+import { isOnSpeed } from './thresholds.ts';
 import { castText, scheduleText, targetText, verdictText } from './text.ts';
 
 const NINES = 5;
+/** The plots that follow a finding, by its title. */
+const FINDING_PLOTS: Readonly<Record<string, (result: LoadResult) => string[]>> = {
+  Search: searchPlots,
+  Consumers: consumerPlots,
+};
 
 export function loadPage(result: LoadResult): string {
   return htmlPage('millrace under load', [
@@ -22,7 +28,7 @@ export function loadPage(result: LoadResult): string {
     cards(result),
     ...findingsOf(result)
       .toReversed()
-      .flatMap((one) => [...findingSection(one), ...(one.title === 'Search' ? searchPlots(result) : [])]),
+      .flatMap((one) => [...findingSection(one), ...(FINDING_PLOTS[one.title]?.(result) ?? [])]),
     '<h2>Latency</h2>',
     '<p>Latency is measured from the time a record was due to be sent, not from when it was sent, so a stall ' +
       'counts',
@@ -83,7 +89,7 @@ function searchPlots(result: LoadResult): string[] {
       values: trials.map((trial) => (trial[of].count === 0 ? undefined : (trial[of][at] as number | undefined))),
     };
   };
-  const bound = thresholds.find(({ unit, limit }) => unit === 'ms' && limit > 0);
+  const bound = thresholds.filter(isOnSpeed).find(({ unit, limit }) => unit === 'ms' && limit > 0);
   const metrics = new Set(['p50', 'p99', 'p999', 'max']);
   if (settings.followers > 0) metrics.add('follower.p99');
   if (bound !== undefined) metrics.add(bound.metric);
@@ -105,8 +111,29 @@ function searchPlots(result: LoadResult): string[] {
         { name: 'acknowledged', values: trials.map(({ achievedRate }) => achievedRate) },
       ],
     },
+    {
+      ...common,
+      ...lagAxis(result),
+      title: 'Consumer lag against rate',
+      lines: [{ name: 'highest lag', values: trials.map(({ consumers }) => consumers?.lag ?? undefined) }],
+    },
   ]);
   return [...plots, `<p>All other figures are those of the trial at ${count(settings.rate)} records/s.</p>`];
+}
+
+function consumerPlots(result: LoadResult): string[] {
+  const end = { note: 'records; the load ends at the upright line', marks: [{ name: '', at: result.seconds }] };
+  const readings: Readings = { 'highest lag': ({ consumerLag }) => consumerLag };
+  return plotGroup(result, [overTime(result, 'Consumer lag', readings, { ...lagAxis(result), ...end })]);
+}
+
+function lagAxis({ thresholds }: LoadResult): Partial<LinePlot> {
+  const bound = thresholds.find(({ metric }) => metric === 'consumer.lag');
+  return {
+    note: 'records',
+    yText: shortScaled,
+    ...(bound && { limit: { name: bound.threshold, value: bound.limit } }),
+  };
 }
 
 function cards(result: LoadResult): string {

@@ -22,6 +22,8 @@ export interface LoadSample {
   readonly endToEnd: Percentiles | undefined;
   /** Records sent and not answered. */
   readonly inFlight: number;
+  /** The highest lag of the target's own consumers, in records; `undefined` until one has appeared. */
+  readonly consumerLag?: number | undefined;
   /** Of the process that runs the test. */
   readonly residentBytes: number;
   /** Of its main thread. */
@@ -44,6 +46,36 @@ export interface LoadSample {
   readonly processors: number;
   /** Of the thread that sends, acknowledges and reads: p99 of how late its timers are. */
   readonly loopDelay: number;
+}
+
+/** One of the target's own consumers. A name on several of the test's streams is one consumer. */
+export interface LoadConsumer {
+  /** Its name. */
+  readonly reference: string;
+  /** The feed that it reads; absent if it reads the test's streams. */
+  readonly feed?: string;
+  /** The most records of the test that it had yet to finish. */
+  readonly lag: number;
+  /** Those that it had not finished in the end. */
+  readonly left: number;
+  /** Its failed attempts during the test. Only `millrace/consume` counts them, so other consumers have `null`. */
+  readonly failures: number | null;
+}
+
+/** The consumers of the test's streams and of the feeds that cover them. Without any, the figures are `null`. */
+export interface LoadConsumers {
+  /** The highest lag, in records. The streams that no consumer covers count as one that finishes nothing. */
+  readonly lag: number | null;
+  /** Milliseconds from the last acknowledgement until all had caught up; `null` if they did not. */
+  readonly drain: number | null;
+  /** Their failed attempts, each of which led to a retry or a dead letter; `null` if no consumer counts them. */
+  readonly failures: number | null;
+  /** The milliseconds for which the test waited for them to catch up. */
+  readonly waited: number;
+  /** The test's streams that no consumer covered in the end. */
+  readonly uncoveredStreams: number;
+  /** Those that are furthest behind come first. */
+  readonly list: readonly LoadConsumer[];
 }
 
 export interface LoadFigures {
@@ -81,6 +113,8 @@ export interface LoadFigures {
   readonly interrupted?: string;
   /** Followers that had read everything in the end. */
   readonly followersCaughtUp: number;
+  /** With a threshold on consumers, or if the test has a `prefix` or reaches a feed. Followers are not among them. */
+  readonly consumers?: LoadConsumers;
   /** From when a record was due to its acknowledgement. */
   readonly latency: Percentiles;
   /** From when a record was due to when a follower read it. */
@@ -122,7 +156,11 @@ export interface LoadVerdict {
 }
 
 /** What a threshold can limit. */
-export type LoadMetric = 'rate' | 'errors' | `${'' | 'follower.'}${'p50' | 'p90' | 'p95' | 'p99' | 'p999' | 'max'}`;
+export type LoadMetric =
+  | 'rate'
+  | 'errors'
+  | `consumer.${'lag' | 'drain' | 'failures'}`
+  | `${'' | 'follower.'}${'p50' | 'p90' | 'p95' | 'p99' | 'p999' | 'max'}`;
 
 /** A threshold, and how the test did. */
 export interface LoadThreshold {
@@ -135,8 +173,8 @@ export interface LoadThreshold {
   /** In `unit`, also if it was given as a multiple of the baseline. */
   readonly limit: number;
   /** Of `limit` and `actual`. */
-  readonly unit: 'ms' | 'records/s' | 'records' | '%';
-  /** `null` for a latency that is not known. */
+  readonly unit: 'ms' | 'records/s' | 'records' | 'attempts' | '%';
+  /** `null` for a figure that is not known. */
   readonly actual: number | null;
   /** Never without `actual`. */
   readonly met: boolean;
@@ -177,7 +215,8 @@ export interface LoadVerification {
 }
 
 /** One test of a search. */
-export interface LoadTrial extends Pick<LoadFigures, 'latency' | 'endToEnd'>, Pick<LoadVerdict, 'achievedRate'> {
+export interface LoadTrial
+  extends Pick<LoadFigures, 'latency' | 'endToEnd' | 'consumers'>, Pick<LoadVerdict, 'achievedRate'> {
   /** Records per second that were asked for. */
   readonly rate: number;
   /** It reached that rate, and met the thresholds. */
@@ -185,7 +224,7 @@ export interface LoadTrial extends Pick<LoadFigures, 'latency' | 'endToEnd'>, Pi
   /** Why it did not pass. */
   readonly reasons: readonly string[];
   /** What kept it from passing. */
-  readonly limitedBy: 'store' | 'generator' | 'followers' | null;
+  readonly limitedBy: 'store' | 'generator' | 'followers' | 'consumers' | null;
 }
 
 /** What `findMax` has found. */

@@ -5,6 +5,7 @@ import { machineFacts } from '../command/machine.ts';
 import { throwIfAborted } from '../../errors/aborted.ts';
 import type { Warn } from '../../text/input-forms.ts';
 import { awaitFollowers, connect } from './connecting.ts';
+import type { ConsumerWatch } from './consumer-watch.ts';
 import { Follower } from './follower.ts';
 import type { LoadOptions } from './options.ts';
 import { connectionsOf, type Plan } from './plan.ts';
@@ -45,11 +46,13 @@ export interface Run {
   readonly signal: AbortSignal;
   readonly warn: Warn;
   readonly progress: LoadOptions['progress'];
+  /** Without it, the target's own consumers are not measured. */
+  readonly watch?: ConsumerWatch | undefined;
 }
 
 /** An aborted test ends early, with what it found until then. */
 export async function runLoad(target: Target, streams: readonly TargetStream[], run: Run): Promise<LoadFigures> {
-  const { settings, plan, signal } = run;
+  const { settings, plan, signal, watch } = run;
   const senders: LoadSource[] = [];
   const followers: Follower[] = [];
   try {
@@ -60,10 +63,12 @@ export async function runLoad(target: Target, streams: readonly TargetStream[], 
       followers.push(new Follower(streams[followers.length % streams.length] as TargetStream, plan));
     }
     await awaitFollowers(followers, run);
+    await watch?.prepare();
     // A server's arrive in time for the first sample.
     target.stats();
     // This compiles the code and touches the memory. Nothing of it is counted.
     await Promise.all(senders.map((sender) => sender.run(plan.warmUp, preciseNow(), signal)));
+    await watch?.start();
     throwIfAborted(signal);
     for (const sender of senders) {
       for (const code of sender.takeCounts().failed.keys())
@@ -71,6 +76,7 @@ export async function runLoad(target: Target, streams: readonly TargetStream[], 
     }
     return await measure(target, senders, followers, run);
   } finally {
+    watch?.stop();
     await Promise.all([...followers, ...senders].map((part) => part.stop()));
   }
 }
@@ -79,12 +85,12 @@ async function measure(
   target: Target,
   senders: readonly LoadSource[],
   followers: readonly Follower[],
-  { settings, plan, command, progress, signal: interruption }: Run,
+  { settings, plan, command, progress, watch, signal: interruption }: Run,
 ): Promise<LoadFigures> {
   const startedAt = new Date().toISOString();
   const start = preciseNow() + LEAD;
   for (const follower of followers) follower.start = start;
-  const sampler = new Sampler({ target, senders, followers, segments: segmentsOf(settings), start });
+  const sampler = new Sampler({ target, senders, followers, watch, segments: segmentsOf(settings), start });
   const failed = new AbortController();
   const signal = AbortSignal.any([interruption, failed.signal]);
   setMaxListeners(0, signal);
@@ -101,16 +107,20 @@ async function measure(
   const processor = process.cpuUsage();
   let seconds: number;
   let followersCaughtUp: number;
+  let used: NodeJS.CpuUsage;
+  let consumers: LoadFigures['consumers'];
   try {
     await Promise.all(senders.map((sender) => sender.run(plan.measured, start, signal)));
     seconds = (preciseNow() - start) / MILLISECONDS;
+    const draining = watch?.drain(signal);
     followersCaughtUp = await catchUp(followers, signal);
+    used = process.cpuUsage(processor);
+    consumers = await draining;
   } finally {
     clearInterval(timer);
     sampler.end();
   }
   failed.signal.throwIfAborted();
-  const { user, system } = process.cpuUsage(processor);
   const { sent, bytes } = sampler.totals;
   return figuresOf(target, sampler, senders, {
     command,
@@ -118,8 +128,9 @@ async function measure(
     settings: sent === 0 ? settings : { ...settings, recordBytes: Math.round(bytes / sent) },
     seconds,
     followersCaughtUp,
+    ...(consumers && { consumers }),
     ...(signal.aborted && { interrupted: String(signal.reason) }),
-    processorSeconds: (user + system) / MICROSECONDS_PER_SECOND,
+    processorSeconds: (used.user + used.system) / MICROSECONDS_PER_SECOND,
   });
 }
 
@@ -140,7 +151,14 @@ async function catchUp(followers: readonly Follower[], signal: AbortSignal): Pro
 
 type Found = Pick<
   LoadFigures,
-  'command' | 'startedAt' | 'settings' | 'seconds' | 'followersCaughtUp' | 'processorSeconds' | 'interrupted'
+  | 'command'
+  | 'startedAt'
+  | 'settings'
+  | 'seconds'
+  | 'followersCaughtUp'
+  | 'consumers'
+  | 'processorSeconds'
+  | 'interrupted'
 >;
 
 function figuresOf(target: Target, sampler: Sampler, senders: readonly LoadSource[], found: Found): LoadFigures {

@@ -1,5 +1,6 @@
 /** Looks at a running load test again and again. */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
+import type { ConsumerWatch } from './consumer-watch.ts';
 import type { Follower } from './follower.ts';
 import { TimeHistogram } from './histogram.ts';
 import { recordsDue, type Segment } from './profile.ts';
@@ -16,6 +17,7 @@ export interface SampledParts {
   readonly target: Target;
   readonly senders: readonly LoadSource[];
   readonly followers: readonly Follower[];
+  readonly watch: ConsumerWatch | undefined;
   /** What all senders together are to send. */
   readonly segments: readonly Segment[];
   /** Of `preciseNow`. */
@@ -47,7 +49,7 @@ export class Sampler {
   /** Takes a sample of what happened since the last one. */
   take(): LoadSample {
     const now = preciseNow();
-    const { start, followers, senders } = this.#parts;
+    const { start, followers, senders, watch } = this.#parts;
     const span = (now - this.#at) / MILLISECONDS;
     this.#at = now;
     const counts = newCounts();
@@ -66,6 +68,7 @@ export class Sampler {
       latency: latency.count === 0 ? undefined : latency.percentiles(),
       endToEnd: endToEnd.count === 0 ? undefined : endToEnd.percentiles(),
       inFlight: senders.reduce((total, { inFlight }) => total + inFlight, 0),
+      consumerLag: watch?.takeLag(),
       ...this.#resources(span),
       ...this.#storeFigures(),
     };

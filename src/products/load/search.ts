@@ -1,8 +1,10 @@
 /** Searches for the highest steady rate that meets the thresholds, by doubling and then by bisection. */
 import { isMillraceError } from '../../errors/millrace-error.ts';
+import { TRIAL_DRAIN_MAX } from './consumer-watch.ts';
 import type { LoadOptions } from './options.ts';
 import { outcomeOf } from './outcome.ts';
 import type { LoadResult, LoadTrial } from './result.ts';
+import { isOnConsumers, isOnSpeed } from './thresholds.ts';
 import { backlog, blame, losses, RATE_SHARE_MIN, rateText, shortfall, slowFollowers } from './verdict.ts';
 
 /** The search ends when a rate that failed is at most this many times one that passed. */
@@ -33,6 +35,10 @@ export async function findMax(
     // One pause can fail a trial at any rate, so the failure that ends the search must happen twice.
     const rate = nextRate(passed, failed) ?? (failures.length === 1 ? failed : undefined);
     if (rate === undefined || last.verification?.ok === false) break;
+    if (last.consumers?.drain === null && last.consumers.waited >= TRIAL_DRAIN_MAX) {
+      failure = { error: 'the backlog of the consumers would count against the next trial: start at a lower rate' };
+      break;
+    }
     try {
       last = await test(rate);
     } catch (error) {
@@ -62,14 +68,14 @@ function nextRate(passed: number, failed: number): number | undefined {
 }
 
 function trialOf(result: LoadResult): LoadTrial {
-  const { settings, verdict, latency, endToEnd, thresholds, verification } = result;
+  const { settings, verdict, latency, endToEnd, consumers, thresholds, verification } = result;
   // A lower rate does not help to meet a lower bound such as `rate>=19000`, so only the search's result is held to it.
   const bounds = thresholds.filter(({ operator }) => !operator.startsWith('>'));
   const missed = bounds.filter(({ met }) => !met);
   const errors = bounds.some(({ metric }) => metric === 'errors') ? [] : losses(result);
   const isFew = result.acknowledged < RATE_SHARE_MIN * settings.rate * settings.seconds;
   const behind = [...(isFew ? [rateText(verdict)] : shortfall(result, verdict, leastDelay(result))), ...errors];
-  const boundsLatency = bounds.some(({ metric }) => metric !== 'errors');
+  const boundsLatency = bounds.some(isOnSpeed);
   if (!boundsLatency) behind.push(...backlog(result));
   const unread = boundsLatency ? [] : slowFollowers(result);
   const reasons = [
@@ -78,10 +84,13 @@ function trialOf(result: LoadResult): LoadTrial {
     ...behind,
     ...unread,
   ];
-  const areFollowers = behind.length === 0 && missed.every(({ metric }) => metric.startsWith('follower'));
+  const areReaders =
+    behind.length === 0 && missed.every((one) => isOnConsumers(one) || one.metric.startsWith('follower'));
+  const readers = missed.some(isOnConsumers) ? 'consumers' : 'followers';
   const passed = reasons.length === 0;
-  const limitedBy = passed ? null : limitOf(result, areFollowers);
-  return { rate: settings.rate, achievedRate: verdict.achievedRate, latency, endToEnd, passed, reasons, limitedBy };
+  const limitedBy = passed ? null : limitOf(result, areReaders ? readers : undefined);
+  const figures = { achievedRate: verdict.achievedRate, latency, endToEnd, ...(consumers && { consumers }) };
+  return { rate: settings.rate, ...figures, passed, reasons, limitedBy };
 }
 
 /** Seconds that answers took even at the best of times, as over a long distance. That is no backlog. */
@@ -90,9 +99,10 @@ function leastDelay({ samples }: LoadResult): number {
   return times.length === 0 ? 0 : Math.min(...times) / 1_000;
 }
 
-function limitOf(result: LoadResult, areFollowers: boolean): LoadTrial['limitedBy'] {
+/** `readers` are given if only they were too slow. */
+function limitOf(result: LoadResult, readers: 'consumers' | 'followers' | undefined): LoadTrial['limitedBy'] {
   const { failed, unanswered, verification } = result;
   if (Object.keys(failed).length > 0 || unanswered > 0 || verification?.ok === false) return 'store';
-  if (areFollowers) return 'followers';
+  if (readers !== undefined) return readers;
   return blame(result)[0] === 'sender' ? 'generator' : 'store';
 }

@@ -22,6 +22,9 @@ export const DEFAULTS = {
   connections: 64,
 } as const;
 
+/** Where a search with a threshold on consumers starts by default. They must work off each trial, so it starts low. */
+export const CONSUMER_SEARCH_RATE = 100;
+
 export interface LoadSettings {
   readonly target: 'directory' | 'server' | 'shared';
   readonly dir?: string;

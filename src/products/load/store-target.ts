@@ -1,5 +1,6 @@
 /** A store that this process opens: in a directory, or shared. */
 import { finishesWithin } from '../../base/bounded-wait.ts';
+import { sideBySide } from '../../base/side-by-side.ts';
 import { systemTimers } from '../../base/timers.ts';
 import { openOrMake } from '../command/open-existing.ts';
 import { openShared, type PlaceOptions } from '../command/open-place.ts';
@@ -11,7 +12,7 @@ import { STREAM_NAME_BYTES_MAX } from '../../limits/limits.ts';
 import type { Warn } from '../../text/input-forms.ts';
 import type { LoadSettings } from './settings.ts';
 import { idOf } from './stamp.ts';
-import { type Appender, appending, STREAM_PREFIX, type Target, type TargetStream } from './targets.ts';
+import { type Appender, appending, type Source, STREAM_PREFIX, type Target, type TargetStream } from './targets.ts';
 
 const CLOSE_LIMIT = 30_000;
 const EAGER_COMPACTION: CompactionOptions = {
@@ -63,15 +64,30 @@ async function refuseOthers(store: Store, dir: string): Promise<void> {
 }
 
 function targetOf(store: Store): Target {
+  const streams: Stream[] = [];
   return {
     stream: async (name, options) => {
       const stream = await store.stream(name, { ifNew: options });
       // An earlier test without keys may have left it.
       if (options.cleanup === 'compact' && stream.config.cleanup !== 'compact') await stream.configure(options);
+      streams.push(stream);
       return streamOf(stream);
     },
     deleteStream: (name) => store.deleteStream(name),
+    ownStreams: async () => {
+      const sources: Source[] = [];
+      await sideBySide(streams, async (stream) => {
+        const { name, durableOffset, storedBytes } = await stream.info();
+        sources.push({ name, end: durableOffset, storedBytes, consumers: await stream.lags() });
+      });
+      return sources;
+    },
     feeds: () => store.feeds(),
+    feed: async (name) => {
+      const feed = await store.feed(name);
+      const { nextPosition, storedBytes } = await feed.info();
+      return { name, end: nextPosition, storedBytes, consumers: await feed.offsets() };
+    },
     stats: () => store.stats(),
     threadAccess: async () => ({ handle: await store.producer() }),
     close: () => store.close(),

@@ -1,5 +1,5 @@
 /** What a test needs of a store, wherever that is, and how producers share its streams. */
-import type { ProducerHandle, ProducerStream, Store, StreamOptions } from '../../index.ts';
+import type { ConsumerOffset, ProducerHandle, ProducerStream, Store, StreamOptions } from '../../index.ts';
 import type { OffsetRange } from '../server/append-tally.ts';
 import type { Connections, ServerAccess } from './connection-pool.ts';
 import type { Call } from './makers.ts';
@@ -31,14 +31,26 @@ export interface TargetStream {
   read(follow: boolean, signal: AbortSignal): AsyncIterable<ReadIds>;
 }
 
+/** A stream or a feed with its consumers. */
+export interface Source {
+  readonly name: string;
+  /** The offset or position behind its last durable record. */
+  readonly end: number;
+  readonly storedBytes: number;
+  readonly consumers: readonly ConsumerOffset[];
+}
+
 export interface Target {
   /** Those of this thread, to a server. */
   readonly connections?: Connections;
   stream(name: string, options: StreamOptions): Promise<TargetStream>;
   deleteStream(name: string): Promise<unknown>;
+  /** The streams that `stream` has returned. Their names start with `prefix`. */
+  ownStreams(prefix: string): Promise<Source[]>;
   feeds: Store['feeds'];
+  feed(name: string): Promise<Source>;
   /** Those of a server are of the call before, and missing until it has sent any. */
-  stats(): Pick<ReturnType<Store['stats']>, 'objects' | 'ring' | 'compaction'> | undefined;
+  stats(): Pick<ReturnType<Store['stats']>, 'objects' | 'ring' | 'compaction' | 'housekeeping'> | undefined;
   threadAccess(): Promise<ThreadAccess>;
   close(): Promise<void>;
 }

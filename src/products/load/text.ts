@@ -87,10 +87,12 @@ export function verdictText({ verdict: { keptUp, behind, reasons } }: Pick<LoadR
 }
 
 /** The line that stands in the terminal while the test runs. */
-export function sampleText({ acknowledgedRate, latency, endToEnd, slotsInUse, residentBytes }: LoadSample): string {
+export function sampleText(sample: LoadSample): string {
+  const { acknowledgedRate, latency, endToEnd, consumerLag, slotsInUse, residentBytes } = sample;
+  const lag = consumerLag === undefined ? '' : `  lag ${count(consumerLag)}`;
   const read = endToEnd === undefined ? '' : `, read ${significant(endToEnd.p99)}`;
   const times = latency === undefined ? '' : `  p99 ${significant(latency.p99)}${read} ms`;
-  return `${scaled(acknowledgedRate)} records/s${times}  ${counted(slotsInUse, 'slot')}  ${bytes(residentBytes)}`;
+  return `${scaled(acknowledgedRate)} records/s${times}${lag}  ${counted(slotsInUse, 'slot')}  ${bytes(residentBytes)}`;
 }
 
 function row(name: string, { count: times, p50, p90, p99, p999, p9999, max }: Percentiles): string[] {

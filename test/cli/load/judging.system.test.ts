@@ -139,6 +139,63 @@ test('the last line says when a test passed without keeping up, or was cut short
   assert.match(outcomeText(resultOf(1_000, ['errors==0'], { interrupted: 'SIGINT' })), /SIGINT cut it short/);
 });
 
+function consumed(lag: number, drain: number | null, failures: number | null = 0, waited = drain ?? 6_000) {
+  const list = [{ reference: 'c', lag, left: drain === null ? lag : 0, failures }];
+  return { consumers: { lag, drain, failures, waited, uncoveredStreams: 0, list } };
+}
+
+test('thresholds on consumers never pass on what was not measured, and leave the rules on speed in force', () => {
+  const cases: [string, Partial<LoadResult>, string][] = [
+    ['consumer.lag<=1.5k', consumed(1_500, 10), 'passed'],
+    ['consumer.lag<1.5k', consumed(1_500, 10), 'missed'],
+    ['consumer.lag<500', consumed(99, null), 'passed'],
+    ['consumer.lag<500', {}, 'missed'],
+    ['consumer.drain<1s', consumed(0, 999), 'passed'],
+    ['consumer.drain<1s', consumed(1, null), 'missed'],
+    ['consumer.failures<3', consumed(1, 10, 2), 'passed'],
+    ['consumer.failures<3', consumed(1, null, 2), 'missed'],
+    ['consumer.failures<3', consumed(1, 10, null), 'missed'],
+    ['consumer.drain<1s', { ...consumed(0, 10), seconds: 30 }, 'failed'],
+  ];
+  for (const [limit, changed, outcome] of cases) assert.equal(resultOf(100, [limit], changed).outcome, outcome, limit);
+  assert.equal(resultOf(100, ['consumer.failures==0'], consumed(1, null, 2)).thresholds[0]!.actual, 2);
+  for (const text of ['consumer.lag<1s', 'consumer.lag<1%', 'consumer.failures<0.5'])
+    assert.throws(() => parseThreshold(text, 0), /must have a limit such as/);
+});
+
+test('a multiple for consumers needs a baseline whose consumers were measured and caught up', () => {
+  const limitOf = (text: string, changed: Partial<LoadResult>) =>
+    parseThreshold(text, 0, readBaseline(resultOf(100, [], changed))).limit;
+  const limits = ['consumer.lag<2x', 'consumer.drain<1.5x', 'consumer.failures<=2x'];
+  assert.deepEqual(
+    limits.map((text) => limitOf(text, consumed(40, 100))),
+    [80, 150, 0],
+  );
+  assert.throws(() => limitOf('consumer.failures<2x', consumed(40, 100)), /must use <=/);
+  assert.throws(() => limitOf('consumer.lag<2x', consumed(1_000, null)), /whose consumers caught up/);
+  // A result of 0.9.0 has no consumers.
+  assert.throws(() => limitOf('consumer.lag<2x', {}), /has measured consumer.lag: make the baseline again/);
+  assert.deepEqual([limitOf('consumer.lag<5', {}), limitOf('p99<2x', {})], [5, 20]);
+  const { figures } = compare(resultOf(100, []), resultOf(100, [], consumed(40, 100)));
+  assert.deepEqual(figures.at(-3), { metric: 'consumer.lag', baseline: null, current: 40 });
+});
+
+test('the search finds the rate that the consumers keep up with, and ends at a backlog that outlasts it', async () => {
+  const trial = async (rate: number) => {
+    const lag = Math.max(0, 10 * (rate - 500));
+    return resultOf(
+      rate,
+      ['consumer.drain<1s'],
+      lag > 150_000 ? consumed(lag, null, 0, 300_000) : consumed(lag, 2 * lag),
+    );
+  };
+  const found = await findMax(100, trial, {});
+  assert.deepEqual([found.search!.maxRate, found.search!.limitedBy], [525, 'consumers']);
+  const { outcome, search: cut } = await findMax(100_000, trial, {});
+  assert.deepEqual([outcome, cut!.trials.length], ['failed', 1]);
+  assert.match(cut!.error!, /start at a lower rate/);
+});
+
 function search(capacity: number, limits: readonly string[], beyond: Partial<LoadResult>) {
   return findMax(10_000, async (rate) => resultOf(rate, limits, rate > capacity ? beyond : {}), {});
 }
