@@ -24,7 +24,10 @@ const PAGE = `<script>
 
 test('a browser resumes an answer, and learns that it has failed', async (t) => {
   const chromium = await startChromium();
-  if ('missing' in chromium) return t.skip(chromium.missing);
+  if ('missing' in chromium) {
+    t.skip(chromium.missing);
+    return;
+  }
   atEnd(t, () => chromium.browser.close());
   const answer = await (await openStore(t)).stream('answer');
   const connections: ServerResponse[] = [];

@@ -27,8 +27,9 @@ test('a database gets each record once, although the process is killed before an
       const kill = (batch, offset) => batch[0].offset === offset && process.kill(process.pid, 'SIGKILL');
       ${recipeWith('drain')}${recipeWith('insert').replace('visits, insert,', `visits, ${write},`)}`;
     const options = { cwd: folder.parent, stdio: 'inherit' } as const;
-    const [code, signal] = await once(spawn(process.execPath, ['--input-type=module', '-e', program], options), 'exit');
-    return signal ?? code;
+    const child = spawn(process.execPath, ['--input-type=module', '-e', program], options);
+    await once(child, 'exit');
+    return child.signalCode ?? child.exitCode;
   };
   assert.equal(await run('(batch) => (kill(batch, 500), insert(batch))'), 'SIGKILL');
   assert.equal(await run('(batch) => (insert(batch), kill(batch, 1000))'), 'SIGKILL');

@@ -42,8 +42,12 @@ async function runJob(t: TestContext, service: string, step: string, baseline = 
   writeFileSync(join(cwd, 'events.ndjson'), '{"celsius":180}\n');
   writeFileSync(join(cwd, 'load.baseline.json'), baseline);
   const child = spawn('bash', ['-ec', PRELUDE + step.replaceAll('6455', port)], { cwd });
-  const [[code], stdout, stderr] = await Promise.all([once(child, 'close'), text(child.stdout), text(child.stderr)]);
-  return { code, output: stdout + stderr, read: (name: string) => readFileSync(join(cwd, name), 'utf8') };
+  const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
+  return {
+    code: child.exitCode,
+    output: stdout + stderr,
+    read: (name: string) => readFileSync(join(cwd, name), 'utf8'),
+  };
 }
 
 test('the job guards its service', { concurrency: true }, async (t) => {

@@ -30,7 +30,7 @@ interface SourceState {
   finish?: number;
   /** The records of the measurement that it had at the last survey. */
   records: number;
-  /** By consumer: its failed attempts at the last survey, and how many of its records may wait since before the test. */
+  /** By consumer: its failed attempts at the last survey, and its records that wait since before the test. */
   readonly consumers: Map<string, { failures: number; oldWaiting: number }>;
 }
 

@@ -54,7 +54,8 @@ export function outcomeText(result: LoadResult): string {
 
 export function trialText({ rate, latency, consumers, passed, reasons }: LoadTrial): string {
   const lag = consumers === undefined ? '' : `, lag ${figureText(consumers.lag, 'records')}`;
-  return `${count(rate)} records/s: p99 ${timeText(latency, 'p99')} ms${lag}, ${passed ? 'passed' : reasons.join(', ')}`;
+  const result = passed ? 'passed' : reasons.join(', ');
+  return `${count(rate)} records/s: p99 ${timeText(latency, 'p99')} ms${lag}, ${result}`;
 }
 
 function searchFinding(
