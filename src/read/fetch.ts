@@ -201,8 +201,10 @@ export class Fetcher {
       }
       const index = fetched === undefined ? await this.#indexFor(part) : undefined;
       // The filter was kept only for the sake of Bloom filters, and the run has none.
-      if (index?.hasBlooms === false && filter?.covers(run) === true)
-        return yield* this.#scan({ ...part, filter: undefined });
+      if (index?.hasBlooms === false && filter?.covers(run) === true) {
+        yield* this.#scan({ ...part, filter: undefined });
+        return;
+      }
       const judge = BloomJudge.of(filter);
       const stages = index?.hasBlooms === true ? judge?.stages(index, part) : undefined;
       let stage = stages === undefined ? part : (await stages.next()).value;

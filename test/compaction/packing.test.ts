@@ -116,11 +116,12 @@ test('only a forced compaction gives Bloom filters to chunks that were packed wi
     const { runs } = await world.coordinator.findRuns(streamId, 0, { maxRuns: 1, maxBytes: MIB });
     return Array.fromAsync(world.chunks(runs[0]!), (chunk) => describeChunk(chunk).blooms?.length ?? 'records');
   };
+  const packed = ['records', 'records', 'records', 'records'];
   const agent = world.agent();
   world.clock.advance(HOUR);
-  assert.deepEqual([(await agent.compact()).jobs, await types()], [0, Array(4).fill('records')]);
+  assert.deepEqual([(await agent.compact()).jobs, await types()], [0, packed]);
   assert.deepEqual([(await agent.compact(FORCE)).jobs, (await agent.compact(FORCE)).jobs], [1, 0]);
-  assert.deepEqual([world.jobs[0]?.result.counters.chunksPassed, await types()], [4, [...Array(4).fill('records'), 4]]);
+  assert.deepEqual([world.jobs[0]?.result.counters.chunksPassed, await types()], [4, [...packed, 4]]);
 });
 
 test('background merges copy while appends are fast, and pack later', async (t) => {
