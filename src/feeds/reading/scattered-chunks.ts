@@ -3,6 +3,9 @@
  * the range of offsets that is wanted from a run, and a *piece* is one span to read for a part. Data that later windows
  * will want goes to the spill, either as *rows* of single records or as *blocks*, which here are aligned ranges of a
  * *remote* object, one in a bucket such as S3.
+ *
+ * A filter skips the same chunks as in a scan of a stream: by the footer and the Bloom filters before a chunk is read
+ * (`neededChunks`), and by the chunk's header before it is decoded.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { inSlices, Slicer, sorted, visit } from '../../base/slices.ts';
@@ -10,16 +13,22 @@ import type { FoundRun } from '../../coordinator/coordinator.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { StoredChunk } from '../../segment/chunk-reader.ts';
+import { BloomJudge, skippingFilter } from '../../read/bloom-judge.ts';
 import type { Fetcher } from '../../read/fetch.ts';
 import {
+  type ChunkIndex,
   type ChunkSpan,
+  type Excluded,
   isSmall,
+  mayMatch,
   type Request,
   REQUEST_BYTES_MAX,
   requestsOf,
   type RunPart,
+  type ScanPart,
   wholeSpan,
 } from '../../read/plan.ts';
+import type { ReadFilter } from '../../read/read-filter.ts';
 import { type RecordTaker, rowsOf } from '../spill/spill-rows.ts';
 import { BLOCK_BYTES, blocksOf, SPAN_OFFSETS_MAX, type Spill } from '../spill/spill.ts';
 
@@ -35,7 +44,7 @@ const PIECE_CHUNKS_MAX = 32;
 /** Blocks are not copied to the spill if the window wants at least this share of their bytes. */
 const DENSE_SHARE = 0.75;
 /** What each step costs in microseconds, roughly. A `Slicer` adds the costs up to decide when to pause. */
-const WORK = { span: 1, take: 4, takenByte: 1 / 512, spillCall: 8, spilledByte: 1 / 256, row: 1 };
+const WORK = { span: 1, stage: 50, take: 4, takenByte: 1 / 512, spillCall: 8, spilledByte: 1 / 256, row: 1 };
 
 interface SpillingSource {
   readonly segments: Fetcher;
@@ -44,6 +53,8 @@ interface SpillingSource {
 }
 
 export interface ChunkTaker<Part> {
+  /** Chunks in which this filter can match nothing are skipped. */
+  readonly filter: ReadFilter | undefined;
   /** Whether any offset of the part in [`from`, `to`) is still wanted. */
   wants(part: Part, from: number, to: number): boolean;
   /** The chunk is valid only during the call. Chunks come in any order. */
@@ -59,6 +70,8 @@ export interface ChunkTaker<Part> {
 interface Piece<Part> {
   readonly part: Part;
   readonly span: ChunkSpan;
+  /** Present if a filter chose the span by this index, which then learns the exact times of the chunks read. */
+  readonly index?: ChunkIndex | undefined;
 }
 
 export class ScatteredChunks<Part extends RunPart> {
@@ -108,11 +121,14 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 
   async #pieces(parts: readonly Part[]): Promise<Piece<Part>[]> {
+    const { segments } = this.#source;
     const pieces: Piece<Part>[] = [];
     for (const part of parts) {
       const { run, from, to } = part;
       if (!this.#taker.wants(part, from, to)) continue;
-      const isWanted = from <= run.firstOffset && to >= run.nextOffset && run.byteLength <= REQUEST_BYTES_MAX;
+      const filter = skippingFilter(run, this.#taker.filter);
+      const fitsRequest = filter === undefined ? run.byteLength <= REQUEST_BYTES_MAX : isSmall(run, segments.place);
+      const isWanted = from <= run.firstOffset && to >= run.nextOffset && fitsRequest;
       // A small run is read whole, which saves finding out where its chunks lie. The size limit for that is lower in a
       // directory than in a bucket. The lower one applies to both here, because scattered parts of a remote object are
       // read from the spill's local file.
@@ -120,11 +136,17 @@ export class ScatteredChunks<Part extends RunPart> {
         pieces.push({ part, span: wholeSpan(run) });
         continue;
       }
-      const spans = (await this.#source.segments.index(run)).chunks(part);
-      await inSlices(
-        visit(spans, WORK.span, (span) => this.#wants({ part, span }) && pieces.push({ part, span })),
-        this.#slicer,
-      );
+      const index = await segments.index(run);
+      const add = (span: ChunkSpan): void => {
+        const piece = { part, span, index: filter && index };
+        if (this.#wants(piece)) pieces.push(piece);
+      };
+      const scan = { run, from, to, filter, reverse: false, readBytes: REQUEST_BYTES_MAX };
+      for await (const stage of BloomJudge.of(filter)?.stages(index, scan) ?? [scan]) {
+        const spans = filter === undefined ? index.chunks(part) : neededChunks(index, stage);
+        await inSlices(visit(spans, WORK.span, add), this.#slicer);
+        if (filter !== undefined) await this.#slicer.spend(WORK.stage);
+      }
     }
     return pieces;
   }
@@ -238,16 +260,26 @@ export class ScatteredChunks<Part extends RunPart> {
   }
 
   /** Passes the piece's wanted chunks to the taker, and returns the work done. */
-  #take({ part, span }: Piece<Part>, stored: Uint8Array): number {
+  #take({ part, span, index }: Piece<Part>, stored: Uint8Array): number {
     let work = WORK.take;
-    for (const chunk of this.#source.segments.chunksIn(part.run, span, stored)) {
+    let chunks = this.#source.segments.chunksIn(part.run, span, stored);
+    // A run that is read whole brings its Bloom chunk along.
+    const excluded = BloomJudge.of(this.#taker.filter)?.excludedBy((chunks = [...chunks]));
+    for (const chunk of chunks) {
       const { header } = chunk;
       const end = header.firstOffset + header.offsetSpan;
-      if (header.recordCount > 0 && this.#taker.wants(part, header.firstOffset, end)) this.#taker.take(part, chunk);
+      index?.learn(chunk);
+      if (this.#mayMatch(chunk, excluded) && this.#taker.wants(part, header.firstOffset, end))
+        this.#taker.take(part, chunk);
       work += WORK.takenByte * header.rawBytes;
       if (end >= part.to) break;
     }
     return work;
+  }
+
+  #mayMatch(chunk: StoredChunk, excluded: Excluded | undefined): boolean {
+    const { filter } = this.#taker;
+    return chunk.header.recordCount > 0 && (filter === undefined || mayMatch(chunk, filter, excluded));
   }
 
   /**
@@ -258,7 +290,10 @@ export class ScatteredChunks<Part extends RunPart> {
     const { segments, spill } = this.#source;
     if (spill.hasRows(part.run.objectKey, span) || !spill.admits(span.length)) return undefined;
     try {
-      const chunks = [...segments.chunksIn(part.run, span, stored)].filter(({ header }) => header.recordCount > 0);
+      const all = [...segments.chunksIn(part.run, span, stored)];
+      const excluded = BloomJudge.of(this.#taker.filter)?.excludedBy(all);
+      const chunks = all.filter(({ header }) => header.recordCount > 0);
+      if (!chunks.some((chunk) => this.#mayMatch(chunk, excluded))) return undefined;
       spill.keepRows(part.run.objectKey, span, rowsOf(span, chunks, this.#taker.recordTaker(part)));
       return chunks.reduce((work, { header }) => work + WORK.spilledByte * header.rawBytes, WORK.spillCall);
     } catch (error) {
@@ -266,6 +301,13 @@ export class ScatteredChunks<Part extends RunPart> {
       if (isMillraceError(error, 'ERR_MILLRACE_SEGMENT_CORRUPT')) return undefined;
       throw error;
     }
+  }
+}
+
+/** The chunks of a part that a scan with its filter would read, one by one. */
+function* neededChunks(index: ChunkIndex, part: ScanPart): Generator<ChunkSpan> {
+  for (const [span, isRead] of index.steps(part, part.excluded === undefined)) {
+    if (isRead) yield* index.chunks({ run: part.run, from: span.firstOffset, to: span.nextOffset });
   }
 }
 

@@ -6,8 +6,8 @@
  *   count as lost earlier. If only this process writes, it knows which streams were trimmed since the reader began, so
  *   the log start of any other stream can be noted when a window first includes that stream. Where other processes
  *   write, the reader takes a *survey*, which fetches the log starts of all the feed's streams.
- * - A gap in the index counts as old while its page is still in an object that held the index when the reader began,
- *   because pruning writes its gaps into new objects.
+ * - A gap in the index counts as old only while its page is still in an object that held the index when the reader
+ *   began, because pruning writes its gaps into new objects.
  */
 import { PAGE_RUNS } from '../../coordinator/run-pages.ts';
 import type { FoundRun } from '../../coordinator/coordinator.ts';
@@ -69,6 +69,24 @@ export class EarlierLosses {
   /** The number of streams and objects that it remembers. */
   get size(): number {
     return this.#logStarts.size + this.#indexKeys.size;
+  }
+
+  /** Whether it is known that no stream has been trimmed or deleted since the reader began. */
+  get isCurrent(): boolean {
+    return this.#context.watcher === undefined && this.#context.removals.trims.now() === this.#trimsSeen;
+  }
+
+  /**
+   * Notes those of these log starts that have not moved since the reader began, as a window would for its strands. It
+   * does nothing where other processes write.
+   */
+  note(logStarts: ReadonlyMap<number, number>): void {
+    const { watcher, removals } = this.#context;
+    if (watcher !== undefined) return;
+    for (const [streamId, logStart] of logStarts) {
+      if (this.#logStarts.size >= STREAMS_MAX) return;
+      if (!removals.trims.hasChangedSince(streamId, this.#trimsSeen)) this.#logStarts.set(streamId, logStart);
+    }
   }
 
   /**

@@ -89,9 +89,26 @@ export class MissedRecords {
   }
 
   /**
-   * Called when the reader has loaded a window that begins at `position`. To tell earlier losses from new ones in later
-   * windows, `survey` first fetches the log starts of all the feed's streams. That is skipped if `isLast` says that
-   * this window completes the read.
+   * The position below which no loss would be reported now, so that the reader may pass those positions without a
+   * window. If the reader began at the oldest record, this is where the feed ended then, and otherwise it is 0. After
+   * the first delivered record, it is also 0 if a stream may have been trimmed or deleted since the reader began, or if
+   * the reader is a consumer, who must be told of expired tombstones.
+   */
+  get silentEnd(): number {
+    const earlier = this.#earlier;
+    if (earlier === undefined) return 0;
+    return !this.#hasDelivered || (this.#reference === undefined && earlier.isCurrent) ? earlier.end : 0;
+  }
+
+  /** Called with the log starts of the feed's streams, by id, before the reader passes positions without a window. */
+  noteLogStarts(logStarts: ReadonlyMap<number, number>): void {
+    this.#earlier?.note(logStarts);
+  }
+
+  /**
+   * Called when the reader has loaded a window that begins at `position`. If it began at the oldest record and has had
+   * no record yet, it takes the survey of `EarlierLosses`, to tell earlier losses from new ones in later windows. That
+   * is skipped if `isLast` says that this window completes the read.
    */
   async enter(window: WindowLosses, position: number, isLast: () => boolean): Promise<void> {
     if (this.#earlier !== undefined && position < this.#earlier.end) {
@@ -161,7 +178,7 @@ export class MissedRecords {
     return true;
   }
 
-  /** Emits `overtaken` for the reported gaps that have had no event. */
+  /** Emits `overtaken` for the reported gaps that have had no event, if the reader has a consumer's name. */
   announce(): void {
     const gap = this.#unannounced;
     const feed = this.#feed;

@@ -75,7 +75,9 @@ static u32 read_fields(const u8 *at, const u8 *end, i32 count) {
   }
   if (settings.stream >= 0) {
     i32 found = find_field(count, stream_path, settings.stream, &field);
-    if (found == 0 && settings.takes_odd) return read_value(at, end);
+    /* With a dot in the path, the caller may find the field under a shorter name. */
+    const u8 *path_end = stream_path + settings.stream;
+    if (found == 0 && settings.takes_odd && find(stream_path, path_end, '.') == path_end) return read_value(at, end);
     if (found <= 0) return UNSURE;
     /* The field may hold what a key may. */
     u32 quotes = *field.value == '"';

@@ -58,7 +58,7 @@ AREA(u8, common_headers, NAMES_BYTES)
 /* For CSV, `,"name":` of each column, and where each ends. For an export, what begins each line. See also `where.h`. */
 AREA(u8, names, NAMES_BYTES)
 AREA(u32, name_ends, COLUMNS)
-/* For each field of a `where`, and behind the last: which of the names is its path. The first is always 0. */
+/* The tests of a read's filter, as `where.h` describes them. Their numbers are in `times`. */
 AREA(u32, paths, COLUMNS)
 /* By `initial_of`: whether a cell that begins so may be blank, or the name of a column. */
 AREA(u8, initials, INITIALS)

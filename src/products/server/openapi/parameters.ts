@@ -161,10 +161,18 @@ const SELECTION: Schemas = {
   key: string('Only records with this key, as UTF-8. `limit` counts matches.'),
   where: arrayOf(
     string(),
-    'Only records whose value is a JSON object with this value in a field. `field=value`, such as `user.id=7`, ' +
-      'matches that string, and the number, boolean or null that it spells. A JSON object, such as ' +
-      '`{"user.id":7,"city":["Oslo","Bern"]}`, gives exact types. Paths are as for `keyField`. Where it is repeated, ' +
-      'all fields must match, and a field that is named again may have either value. `limit` counts matches.',
+    'Only records whose value is a JSON object that meets this condition, such as `user.id=7`, `level!=30`, ' +
+      '`level>=50` (also `>`, `<` and `<=`), `city=[Oslo,Bern]`, `msg~timeout` (contains), `err=*` (exists) or ' +
+      '`err!=*`. A value matches that string, and the number, boolean or null that it spells. A value with a comma, ' +
+      'a `*`, a `|` or another condition in it must be in quotes. A JSON object, such as ' +
+      '`{"user.id":7,"level":{"gte":50}}`, gives exact types. An array matches if one of its elements does. If it is ' +
+      'repeated, all conditions must hold, but a field that is given several values may have any of them. `limit` ' +
+      'counts matches.',
+  ),
+  contains: arrayOf(
+    string(),
+    'Only records whose value has this text, as it is stored or once its JSON escapes are decoded. Letter case ' +
+      'counts. If it is repeated, the value must have each text. `limit` counts matches.',
   ),
   consumer: string(
     "Start after this consumer's stored offset, or at the oldest record if it has none. Cannot be combined with " +
