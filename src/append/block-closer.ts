@@ -124,7 +124,12 @@ export class BlockCloser {
 
   /** Whether the tick that has just ended leaves its block open for others. */
   get #shares(): boolean {
-    return this.#ticks > 1 || this.#awaitsWrite || (this.#isHeld && this.#gathers) || (this.#isBusy && (!this.#wasAlone || this.#isHeld));
+    return (
+      this.#ticks > 1 ||
+      this.#awaitsWrite ||
+      (this.#isHeld && this.#gathers) ||
+      (this.#isBusy && (!this.#wasAlone || this.#isHeld))
+    );
   }
 
   get #isWriting(): boolean {

@@ -141,7 +141,8 @@ class Destination extends Writable implements LineDestination, LineBuffer {
       size += chunk.length;
       if (size < CALL_BYTES && index < writes.length - 1) continue;
       encode();
-      if (size > 0) this.#call((call) => this.#take(call, parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)));
+      if (size > 0)
+        this.#call((call) => this.#take(call, parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts)));
       parts = [];
       size = 0;
     }

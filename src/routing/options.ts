@@ -74,7 +74,9 @@ function snapshotOf(value: unknown): unknown {
 function isSame(value: unknown, snapshot: unknown): boolean {
   if (typeof value !== 'object' || typeof snapshot !== 'object' || snapshot === null) return value === snapshot;
   if (Array.isArray(snapshot))
-    return Array.isArray(value) && value.length === snapshot.length && snapshot.every((each, at) => isSame(value[at], each));
+    return (
+      Array.isArray(value) && value.length === snapshot.length && snapshot.every((each, at) => isSame(value[at], each))
+    );
   if (!isPlainObject(value)) return false;
   const fields = snapshot as ReadonlyMap<string, unknown>;
   const names = Object.keys(value);

@@ -45,7 +45,11 @@ export function fieldRecordReader(options: FieldOptions): (value: Buffer, line: 
 
 /** The columns that the options need. A column whose name has a comma comes before the parts of that name. */
 export function neededColumns(
-  { keyField, timestampField, streamField }: Partial<Record<`${'key' | 'timestamp' | 'stream'}Field`, string | undefined>>,
+  {
+    keyField,
+    timestampField,
+    streamField,
+  }: Partial<Record<`${'key' | 'timestamp' | 'stream'}Field`, string | undefined>>,
   names: readonly (string | undefined)[],
 ): string[] {
   const times =

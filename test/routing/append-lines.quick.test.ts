@@ -53,7 +53,13 @@ for (const hasKernel of [true, false]) {
       const refusal = { code: 'ERR_MILLRACE_INVALID_ARGUMENT', details: { line: 3 } };
       await assert.rejects(store.appendLines(`${line('a')}\n\n${bad}\n${line('b')}`, BY_TENANT), refusal, bad);
     }
-    const reserved = [['', '@kafka-lease'], ['@', 'kafka-lease'], ['', 'feed/all'], ['.', '.'], ['', '..']] as const;
+    const reserved = [
+      ['', '@kafka-lease'],
+      ['@', 'kafka-lease'],
+      ['', 'feed/all'],
+      ['.', '.'],
+      ['', '..'],
+    ] as const;
     for (const [prefix, name] of reserved)
       await assert.rejects(store.appendLines(line(name), { ...BY_TENANT, prefix }), { details: { line: 1 } });
     assert.deepEqual(await store.streams(), []);

@@ -18,7 +18,8 @@ const FLAGS = ['--prefix', 'logs.', '--stream-field', 'tenant'];
 test('the route stores all lines of a body or none', async (t) => {
   warningsOf(t, 'MILLRACE_ODD_LINE');
   const site = await served(t);
-  const post = (query: string, body: string | Buffer, headers = {}) => site.ask('POST', ROUTE + query, { body, headers });
+  const post = (query: string, body: string | Buffer, headers = {}) =>
+    site.ask('POST', ROUTE + query, { body, headers });
   const body = `${line('a')}\n${line('b')}\n`;
   const refused = await post('', `${body}${line('../c')}`);
   assert.deepEqual([refused.status, refused.json().details], [400, { line: 3 }]);
@@ -73,7 +74,10 @@ for (const isRemote of [false, true]) {
     assert.match(stdout, /^1,102 records .* streams that begin with "logs\.", except for 2 in odd\n$/);
     const fields = ['--key-field', 'id', '--timestamp-field', 'day'];
     assert.equal((await ingest('tenant,id,day\nc,7,2026-01-31\n', '--csv', ...fields)).stderr, '');
-    assert.equal((await ingest('[{"tenant":"c",\n"id":8,"day":"2026-02-01"}]', '--format', 'json', ...fields)).stderr, '');
+    assert.equal(
+      (await ingest('[{"tenant":"c",\n"id":8,"day":"2026-02-01"}]', '--format', 'json', ...fields)).stderr,
+      '',
+    );
     assert.match((await ingest('tenant,id\nc/d,7\n', '--csv')).stderr, /line 2: .*slash/);
     assert.match((await ingest('name,id\nc,7\n', '--csv', '--odd-stream', 'odd')).stderr, /no column "tenant"/);
     const store = await open();

@@ -22,8 +22,14 @@ const ENDINGS = {
   'process.exit': ['process.exit(0)', { odd: [line('new')] }],
   'an uncaught error': ['throw new Error("crash")', { odd: [line('new')] }],
   'an exit during close': ['store.close(); process.exit(0)', { odd: [line('new')] }],
-  'a line without an end': [`destination.write('${line('new', 1)}')`, { 'logs.new': [line('new'), line('new', 1)], odd: [] }],
-  'a later listener of exit': [`process.on('exit', () => log('new', 1))`, { 'logs.new': [line('new'), line('new', 1)], odd: [] }],
+  'a line without an end': [
+    `destination.write('${line('new', 1)}')`,
+    { 'logs.new': [line('new'), line('new', 1)], odd: [] },
+  ],
+  'a later listener of exit': [
+    `process.on('exit', () => log('new', 1))`,
+    { 'logs.new': [line('new'), line('new', 1)], odd: [] },
+  ],
 } as const;
 
 for (const [name, [ending, others]] of Object.entries(ENDINGS)) {

@@ -364,7 +364,8 @@ async function printSummary(
   if (json) {
     const counts = { records, ...(rejects === undefined ? {} : { rejected }), bytes: kept.bytes };
     const complete = failure === undefined;
-    if (route) return printJson({ prefix: name, ...(csv && { columns }), ...counts, oddRecords: route.oddRecords, complete });
+    if (route)
+      return printJson({ prefix: name, ...(csv && { columns }), ...counts, oddRecords: route.oddRecords, complete });
     return printJson({ stream: name, ...(csv && { columns }), ...counts, firstOffset, nextOffset, complete, config });
   }
   const offsets = records === 0 ? `the next offset is ${next}` : `offsets ${firstOffset} to ${nextOffset - 1}`;

@@ -16,7 +16,14 @@ import type {
   StreamOptions,
   StreamRecord,
 } from '../../index.ts';
-import { type FilterOptions, isInFeed, type OffsetChanges, type StagedRecords, unlessGone, type ValueRanges } from '../../internal.ts';
+import {
+  type FilterOptions,
+  isInFeed,
+  type OffsetChanges,
+  type StagedRecords,
+  unlessGone,
+  type ValueRanges,
+} from '../../internal.ts';
 import type { Committed } from '../lines/batch-body.ts';
 import type { AppendTarget, Kept } from '../lines/bounded-appender.ts';
 import type { PlaceOptions } from '../command/open-place.ts';
