@@ -37,8 +37,8 @@ const entries = Object.keys(manifest.exports)
 /** The first program of the README: it needs the worker threads, the WebAssembly and the files of the package. */
 const readme = readFileSync(join(ROOT, 'README.md'), 'utf8');
 const program = /```ts\n(.*?)```/s.exec(readme)[1];
-/** What that program prints. */
-const PROGRAM_OUTPUT = '0 order-1 a sack of flour\n';
+/** What the README says that this program prints. */
+const programOutput = /```text\n(.*?)```/s.exec(readme)[1];
 
 const checksGit = !process.argv.includes('--no-git');
 
@@ -95,7 +95,7 @@ async function installAndRun(source, ...flags) {
   await step(`install of ${source}`, runNpm(install, { cwd: project }));
   write('readme.mjs', program);
   const output = execFileSync(process.execPath, ['readme.mjs'], { cwd: project, encoding: 'utf8', timeout: 300_000 });
-  if (output !== PROGRAM_OUTPUT) throw new Error(`the README example printed ${JSON.stringify(output)}`);
+  if (output !== programOutput) throw new Error(`the README example printed ${JSON.stringify(output)}`);
   await step('command line', runNode([join('node_modules', '.bin', manifest.name), '--help'], { cwd: project }));
   return readdirSync(join(project, 'node_modules', manifest.name), { recursive: true }).sort();
 }
