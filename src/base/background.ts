@@ -20,7 +20,7 @@ export interface TaskStats {
   lastSuccessAt: number | undefined;
 }
 
-/** `docs/guides/operating.md#background-tasks` says what each does. */
+/** `docs/internals/architecture.md#background-work` says what each does. */
 type TaskName =
   | 'compaction'
   | 'housekeeping'

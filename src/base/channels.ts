@@ -13,7 +13,7 @@ export interface AppendMessage {
   readonly blockSequence: number;
 }
 
-/** Why a slot was flushed. `docs/reference/api.md#flushes` explains each reason. Later releases may add more. */
+/** Why a slot was flushed, as `docs/internals/decisions/flush.md#reasons` explains. Later releases may add reasons. */
 export type FlushReason = (typeof FLUSH_REASONS)[number];
 
 /** A ring stores the index. A new ring is zero, so a slot that no lane has sealed counts as recovered. */

@@ -8,7 +8,7 @@ import { pageAt, ROOT } from './snippets.ts';
 
 suite('the Kafka docs', () => {
   test('list every request with its versions', () => {
-    const page = readFileSync(join(ROOT, 'docs/reference/kafka.md'), 'utf8');
+    const page = readFileSync(join(ROOT, 'docs/internals/decisions/kafka.md'), 'utf8');
     const entries = APIS.map(({ name, versions }) => ` ${name} ${[...new Set(versions)].join('–')}`);
     assert.deepEqual(
       entries.filter((entry) => !page.includes(entry)),

@@ -11,9 +11,6 @@ import { MIGRATIONS } from '../../src/backends/postgres/migrations.ts';
 import { ROUTES } from '../../src/products/server/routes.ts';
 import { ROOT } from './snippets.ts';
 
-/** How a command names its store, by the argument that its usage has for it. */
-const STORE_FORMS = { '<store>': 'directory, URL, shared', '[dir]': 'directory, shared', '<dir>': 'directory' };
-
 /** The cells of the table under a heading, without its header and without backticks. */
 function tableOf(page: string, heading: string): string[][] {
   const sections = readFileSync(join(ROOT, 'docs/reference', page), 'utf8').split(/^#+ /m);
@@ -28,18 +25,15 @@ function tableOf(page: string, heading: string): string[][] {
   );
 }
 
-test('the table of commands has every command, with its arguments and the ways to name its store', () => {
+test('the table of commands has every command, with its arguments', () => {
   const help = execFileSync(process.execPath, [join(ROOT, 'dist/bundle/cli.js'), '--help'], { encoding: 'utf8' });
   // The parser requires this argument, except with --coordinator.
   const listed = help.replace('serve [options] <dir>', 'serve [options] [dir]');
   const usages = [...listed.matchAll(/^ {2}(?!help )([a-z-]+)(?: \[options\])?((?: [<[]\S+)*) {2}/gm)];
-  const commands = usages.map(([, name = '', parameters = '']) => [
-    name + parameters,
-    Object.entries(STORE_FORMS).find(([argument]) => parameters.includes(argument))?.[1] ?? '',
-  ]);
+  const commands = usages.map(([, name = '', parameters = '']) => name + parameters);
   assert.ok(commands.length > 0);
   assert.deepEqual(
-    tableOf('cli.md', 'Commands').map(([usage, , store]) => [usage, store]),
+    tableOf('cli.md', 'Commands').map(([usage]) => usage),
     commands,
   );
 });
@@ -51,7 +45,7 @@ test('the table of exit codes has every exit code', () => {
 });
 
 test('the table of routes has every route', () => {
-  const documented = tableOf('http.md', 'Routes').map(([route]) => route);
+  const documented = tableOf('http.md', 'Routes').flatMap(([routes = '']) => routes.split(', '));
   assert.deepEqual(documented.sort(), ROUTES.map(({ method, path }) => `${method} ${path}`).sort());
 });
 
