@@ -10,6 +10,7 @@ import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { findPostgres, PostgresServer } from '../support/postgres-server.ts';
 import { StoreFolder } from '../support/test-store.ts';
+import { leaveWaiting } from '../support/waiting-records.ts';
 import { CliHost } from './cli-process.ts';
 
 const DAY = 86_400_000;
@@ -85,6 +86,14 @@ test('on a directory, beside its writer and after it', async (t) => {
   await store.close();
   assert.equal((await checkReports(host, [folder.dir])).totalBytes, bytesIn(folder.dir));
   await checkConfigure(host, [folder.dir]);
+});
+
+test('records that wait for a retry have an age', async (t) => {
+  const folder = new StoreFolder(t);
+  const stream = await (await folder.open()).stream('s');
+  await stream.appendMany(['a', 'b', 'c', 'd'].map((value) => ({ value, timestamp: Date.now() - 5 * 3_600_000 })));
+  await leaveWaiting(stream);
+  assert.match(await hostOf(t).succeed(['offsets', folder.dir]), /deliver +3 +3 +5h\S* +3 +1\n/);
 });
 
 test('an overtaken consumer is marked, and a caught-up one is not', async (t) => {

@@ -1,7 +1,8 @@
 /** The age of each consumer's oldest unread record, and what finding it costs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Store } from '../../src/index.ts';
+import type { Feed, Store, Stream } from '../../src/index.ts';
+import { consume } from '../../src/products/consume/index.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
 import { until } from '../support/child-processes.ts';
@@ -39,17 +40,81 @@ test('the age follows offsets, trims and truncations, in the writer and in a rea
   assert.deepEqual(await daysIn(store), expected);
 });
 
-test('a record that key compaction has removed is not unread, and neither is one that waits', async (t) => {
+test('a record that key compaction has removed is not unread, but one that waits is', async (t) => {
   const store = await openStore(t, { compaction: false });
   const [compacted, jobs] = [await store.stream('table', { cleanup: 'compact' }), await store.stream('jobs')];
   for (const each of [compacted, jobs]) await each.appendMany(aged(9, 8, 7));
   await compacted.storeOffset('reader', 0);
   await leaveWaiting(jobs);
-  assert.deepEqual(await daysIn(store), { reader: 8, deliver: 0 });
+  assert.deepEqual(await daysIn(store), { reader: 8, deliver: 8 });
   await store.flush();
   await store.compact({ force: true });
   await jobs.appendMany(aged(3));
-  assert.deepEqual(await daysIn(store), { reader: 7, deliver: 3 });
+  assert.deepEqual(await daysIn(store), { reader: 7, deliver: 8 });
+});
+
+/** Runs the consumer `mail` until `waiting` records wait. Those from `failsFrom` on fail, and the others are handled. */
+async function retry(source: Stream | Feed, failsFrom: number, waiting: number): Promise<void> {
+  const stop = new AbortController();
+  const handle = ({ offset }: { offset: number }) => (offset < failsFrom ? undefined : Promise.reject(new Error('no')));
+  const options = { backoff: () => 3_600_000, retryWaiting: true, failed: () => undefined, signal: stop.signal };
+  const running = consume(source as Stream, 'mail', handle, options);
+  const lags = () => ('lags' in source ? source.lags() : source.offsets());
+  await until('the records wait', async () => (await lags()).some((c) => c.waiting === waiting && c.lag === waiting));
+  stop.abort();
+  await running;
+}
+
+for (const kind of ['stream', 'feed', 'stream with a deletion deadline']) {
+  test(`the age follows the oldest waiting record of a ${kind}, whatever its key`, async (t) => {
+    const folder = new StoreFolder(t);
+    const store = await folder.open();
+    const jobs = await store.stream('jobs', kind.includes('deadline') ? { ifNew: { deletionDeadline: DAY } } : {});
+    const source = kind === 'feed' ? await store.feed('f', { prefix: 'jobs' }) : jobs;
+    await jobs.appendMany(aged(9, 8, 7, 6).map((record, index) => ({ ...record, key: `k${index % 2}` })));
+    await retry(source, 0, 4);
+    assert.deepEqual(await daysIn(store), { mail: 9 });
+    await retry(source, 1, 3);
+    assert.deepEqual(await daysIn(store), { mail: 8 });
+    await retry(source, 2, 2);
+    await store.flush();
+    await store.compact({ force: true });
+    assert.deepEqual(await daysIn(store), { mail: 7 });
+    assert.deepEqual(await daysIn(await folder.open({ readOnly: true })), { mail: 7 });
+    await retry(source, 4, 0);
+    await jobs.appendMany(aged(2));
+    assert.deepEqual(await daysIn(store), { mail: 2 });
+  });
+}
+
+test('a waiting record keeps its age after a trim, and loses it to a move back', async (t) => {
+  const store = await openStore(t);
+  const [trimmed, moved] = [await store.stream('trimmed'), await store.stream('moved')];
+  await trimmed.appendMany(aged(9, 8, 7));
+  await retry(trimmed, 1, 2);
+  await trimmed.trim(3);
+  assert.deepEqual(await daysIn(store), { mail: 8 });
+  await store.deleteStream('trimmed');
+  await moved.appendMany(aged(9, 8, 7));
+  await retry(moved, 2, 1);
+  await moved.storeOffset('mail', 0, { durable: true });
+  assert.deepEqual(await daysIn(store), { mail: 8 });
+});
+
+test('a survey reads no entry again while the oldest record waits, also beside ten times as many', async (t) => {
+  for (const records of [20, 200]) {
+    const store = await openStore(t);
+    const jobs = await store.stream('jobs');
+    await jobs.appendMany(aged(...Array.from({ length: records }, () => 5)));
+    await retry(jobs, 0, records);
+    await store.lagGauge.list();
+    await jobs.appendMany(aged(1));
+    await retry(jobs, 0, records + 1);
+    const { mock } = t.mock.method(JSON, 'parse');
+    assert.deepEqual(await daysIn(store), { mail: 5 });
+    assert.equal(mock.calls.filter(({ arguments: [text] }) => text.includes('"pieces"')).length, 0);
+    mock.restore();
+  }
 });
 
 test('a survey reads a record only for the consumer that has moved, also beside ten times as many', async (t) => {

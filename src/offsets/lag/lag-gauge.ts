@@ -109,8 +109,8 @@ export class LagGauge {
   }
 
   /**
-   * The *failing* consumers: those that have a retry of a record scheduled or have dead letters, whatever their lag.
-   * Those with most dead letters come first.
+   * The *failing* consumers: those that are overtaken, have a retry of a record scheduled or have dead letters,
+   * whatever their lag. The overtaken ones come first, then those with most dead letters.
    */
   failing(): NamedLag[] {
     return this.#failing.slice(0, LAG_SERIES_MAX).map((lag) => named(lag, this.#ages));
@@ -175,7 +175,7 @@ export class LagGauge {
       {
         name: 'millrace_consumer_oldest_unread_age_seconds',
         type: 'gauge',
-        help: "Age of the first record after a consumer's stored offset, at the last survey; 0 without one.",
+        help: "Age of the first record that a consumer's lag counts, at the last survey; 0 without one.",
         samples: samplesOf('oldestUnreadAge').map(({ labels, value }) => ({ labels, value: value / SECOND })),
       },
       {
@@ -276,11 +276,12 @@ function keepLargest(lags: Lag[]): Lag[] {
   return lags;
 }
 
-function isFailing({ deadLetters = 0, nextRetryAt }: ConsumerOffset): boolean {
-  return deadLetters > 0 || nextRetryAt !== undefined;
+function isFailing({ overtaken, deadLetters = 0, nextRetryAt }: ConsumerOffset): boolean {
+  return overtaken === true || deadLetters > 0 || nextRetryAt !== undefined;
 }
 
 function worstFirst(a: Lag, b: Lag): number {
+  if (a.overtaken !== b.overtaken) return a.overtaken === true ? -1 : 1;
   return (b.deadLetters ?? 0) - (a.deadLetters ?? 0) || b.lag - a.lag || byName(a, b);
 }
 

@@ -17,6 +17,7 @@ import { rememberingReader, type EntriesReader } from '../../tracking/tracking-l
 import type { OpenFeeds } from '../../feeds/open-feeds.ts';
 import type { ExternalConsumers } from './external-consumers.ts';
 import { type LagSource, type StreamLags, unlessOutage } from './lag-gauge.ts';
+import { OldestWaiting } from './oldest-waiting.ts';
 import { UnreadTimes } from './unread-times.ts';
 import { streamPages } from '../../stream/stream-listing.ts';
 import type { StoreStreams } from '../../stream/store-streams.ts';
@@ -44,7 +45,7 @@ export function lagSource(
   external: ExternalConsumers,
   manifest: LocalCoordinator | undefined,
 ): LagSource {
-  const times = new UnreadTimes(context);
+  const times = new UnreadTimes(context, new OldestWaiting(streams));
   const read = rememberingReader();
   let last: Findings = { gapped: new Set(), retries: [], times, read };
   let recoveries = 0;

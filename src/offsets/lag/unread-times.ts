@@ -1,6 +1,6 @@
 /**
  * Finds the timestamp of a consumer's oldest unread record. Timestamps are cached until a different record may have
- * become the oldest unread one.
+ * become the oldest unread one. A waiting record of `millrace/consume` counts as unread, as it does in the lag.
  */
 import { lru } from '../../base/lru.ts';
 import { ONE_RUN } from '../../coordinator/coordinator.ts';
@@ -11,10 +11,11 @@ import type { StreamContext } from '../../stream/context.ts';
 import type { Feed } from '../../feeds/feed.ts';
 import { SMALLEST_READ } from '../../stream/range-read.ts';
 import type { ConsumerOffset } from '../../stream/stream-offsets.ts';
+import type { OldestWaiting } from './oldest-waiting.ts';
 
 const KNOWN_MAX = 10_000;
 
-/** Resolves with `undefined` if no record follows the consumer's offset. */
+/** Resolves with `undefined` if no record waits or follows the consumer's offset. */
 export type UnreadTime = (consumer: ConsumerOffset) => Promise<number | undefined>;
 
 /**
@@ -24,16 +25,18 @@ export type UnreadTime = (consumer: ConsumerOffset) => Promise<number | undefine
  */
 export class UnreadTimes {
   readonly #context: StreamContext;
+  readonly #waiting: OldestWaiting;
   readonly #known = lru<string, number>(KNOWN_MAX);
 
-  constructor(context: StreamContext) {
+  constructor(context: StreamContext, waiting: OldestWaiting) {
     this.#context = context;
+    this.#waiting = waiting;
   }
 
   inStream({ streamId, name }: StreamDescription, end: number): UnreadTime {
     const { coordinator, shared, tail } = this.#context;
     const target = { streamId, name, readBytes: SMALLEST_READ.readBytes };
-    return async ({ offset, lag }) => {
+    return this.#withWaiting(streamId, async ({ offset, lag }) => {
       // A truncation lets other records take the same offsets, so the key includes the coordinator's epoch and the
       // number of truncations that are not flushed yet, which that epoch lacks. A shared store is never truncated, and
       // skips the query for the epoch.
@@ -46,15 +49,26 @@ export class UnreadTimes {
           return batch.timestamp(0);
         return undefined;
       });
-    };
+    });
   }
 
   inFeed(feed: Feed, end: number): UnreadTime {
-    return ({ offset, lag }) =>
+    return this.#withWaiting(feed.target.streamId, ({ offset, lag }) =>
       this.#remembered(`${feed.target.streamId} ${offset} ${end - lag}`, async () => {
         for await (const { timestamp } of feed.read({ from: offset + 1, limit: 1 })) return timestamp;
         return undefined;
-      });
+      }),
+    );
+  }
+
+  /** `timeAfter` finds the timestamp of the first record after an offset. */
+  #withWaiting(sourceId: number, timeAfter: UnreadTime): UnreadTime {
+    return async (consumer) => {
+      const oldest = consumer.waiting ? await this.#waiting.of(sourceId, consumer.reference) : undefined;
+      // A consumer whose offset was moved back drops the waiting records after that offset at its next start.
+      if (oldest === undefined || oldest.place > consumer.offset) return timeAfter(consumer);
+      return oldest.timestamp ?? timeAfter({ ...consumer, offset: oldest.place - 1 });
+    };
   }
 
   async #remembered(key: string, read: () => Promise<number | undefined>): Promise<number | undefined> {

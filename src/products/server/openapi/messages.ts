@@ -92,8 +92,9 @@ export const ALL_CONSUMERS: Message = json(
     consumers: arrayOf(ref('NamedConsumer')),
     'failing?': arrayOf(ref('NamedConsumer')),
     'failingCount?': integer(
-      'The number of consumers that retry or have dead letters. `failing` lists up to `limit` of them, whatever ' +
-        'their lag, those with most dead letters first. Both are absent with `all`.',
+      'The number of consumers that are overtaken, retry or have dead letters. `failing` lists up to `limit` of ' +
+        'them, whatever their lag: first the overtaken ones, then those with most dead letters. ' +
+        'Both are absent with `all`.',
     ),
     'limit?': integer('The most consumers that are listed. Absent with `all`.'),
     'surveyedAt?': number(
