@@ -187,7 +187,8 @@ suite('dashboard: feeds', { skip: reason }, () => {
     assert.equal(await page.evaluate<number>(hidden), 0);
     await page.press('#feeds-next', 'Enter');
     await page.waitForSelector('#feeds tr:only-child[data-key="feed-7"]');
-    assert.equal(await page.evaluate<string>('document.activeElement.id'), 'feeds-previous');
+    assert.equal(await page.evaluate<string>('document.activeElement.id'), 'feeds-next');
+    assert.ok(await page.isDisabled('#feeds-next'));
     assert.deepEqual(errors, []);
   });
 });
@@ -202,18 +203,18 @@ suite('dashboard: many streams', { skip: reason }, () => {
     await page.keyboard.type(' DER- ');
     await expectRows(page, 'order-100', 'order-149');
     assert.ok(await isInWindow(page, '#streams tr:first-child'));
-    for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
+    for (const key of ['Tab', 'Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
     await expectRows(page, 'order-150', 'order-199');
     await expectAccessible(page, 'a page in the middle');
     assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), NARROW.width);
     await page.keyboard.press('Enter');
     await expectRows(page, 'order-200', 'order-219');
-    assert.deepEqual([await textOf(page, '#streams-page'), await focused()], ['Page 3', 'streams-previous']);
-    await page.keyboard.press('Enter');
+    assert.deepEqual([await textOf(page, '#streams-page'), await focused()], ['Page 3', 'streams-next']);
+    for (const key of ['Enter', 'Shift+Tab', 'Enter']) await page.keyboard.press(key);
     await expectRows(page, 'order-150', 'order-199');
     for (const key of ['Shift+Tab', 'Enter']) await page.keyboard.press(key);
     await expectRows(page, 'order-100', 'order-149');
-    assert.deepEqual([await textOf(page, '#streams-count'), await focused()], ['120 of 122', 'streams-next']);
+    assert.deepEqual([await textOf(page, '#streams-count'), await focused()], ['120 of 122', 'streams-first']);
     assert.deepEqual(errors, []);
   });
 
@@ -423,7 +424,7 @@ suite('dashboard', { skip: reason }, () => {
     await page.keyboard.type('not the token');
     await page.keyboard.press('Enter');
     await page.getByText('Invalid token.').waitFor();
-    await page.fill('#token', TOKEN);
+    await page.keyboard.type(TOKEN);
     await page.keyboard.press('Enter');
     await page.waitForSelector('#state[data-state="live"]');
     await page.locator('#streams').getByRole('link', { name: 'long' }).click();
@@ -507,9 +508,9 @@ suite('dashboard: what it says is true', { skip: reason }, () => {
     await page.click('#older');
     await expectPage(110, 350);
     await page.click('#older');
-    await expectPage(0, 240);
+    await expectPage(0, 100);
     await page.click('#newer');
-    await expectPage(250, 490);
+    await expectPage(110, 350);
   });
 
   test('a read-only server knows no rates', async (t) => {
@@ -567,7 +568,7 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     assert.deepEqual(errors, []);
   });
 
-  test('Live counts what it skips of 100,000 records a second, and keeps 1,000 rows', async (t) => {
+  test('Live counts what it skips of 100,000 records a second, and keeps 2,000 rows', async (t) => {
     const { page, orders, client } = await browsing(t, ['first']);
     await expectOffsets(page, [0]);
     const burst = numbered(100_000);
@@ -581,14 +582,18 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     const rows = await page.evaluate<[string, string][]>(
       "[...document.querySelectorAll('#records tr')].map((row) => [row.dataset.key, row.textContent])",
     );
-    assert.equal(rows.length, 1_000);
+    assert.equal(rows.length, 2_000);
     let next = Number(rows[0]?.[0]);
     for (const [key, text] of rows) {
       assert.equal(Number(key), next);
       next += Number(/^Live skipped ([\d,]+) records here/.exec(text)?.[1]?.replaceAll(',', '') ?? 1);
     }
     assert.match(await textOf(page, '#records-note'), /^Live skipped [\d,]+ records in total/);
-    await page.getByRole('link', { name: 'All streams' }).click();
+    const gap = page.locator('#records .gap a').last();
+    const [first = 0, last] = (await gap.innerText()).match(/[\d,]+/g)!.map((text) => Number(text.replaceAll(',', '')));
+    assert.ok(rows.some(([key]) => Number(key) === last! + 1));
+    await gap.click();
+    await expectOffsets(page, range(first, first + 2_000));
     await until('the follower has left', async () => (await client.get('/v1/overview')).json()['followers'] === 0);
   });
 
@@ -602,8 +607,9 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     await page.getByRole('link', { name: 'All streams' }).click();
     await replace(['new', 'new', 'new']);
     await page.goBack();
-    await expectOffsets(page, [0, 1, 2]);
-    assert.deepEqual(await page.locator('#records pre').allTextContents(), ['new', 'new', 'new']);
+    await page.waitForSelector('#records-notice:has-text("deleted and created again")');
+    await expectOffsets(page, [0, 1]);
+    assert.deepEqual(await page.locator('#records pre').allTextContents(), ['new', 'new']);
     await page.check('#tail');
     await replace(numbered(4));
     await expectOffsets(page, [0, 1, 2, 3]);
@@ -687,8 +693,8 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     const { page } = await browsing(t, numbered(40));
     await expectOffsets(page, range(15, 40));
     const headers = { 'millrace-more': 'true', 'millrace-next': 'before=30' };
-    await page.route(/before=40.*since/, (route) => route.fulfill({ headers, body: '' }));
-    await page.evaluate("location.hash += '?since=2020-01-01'");
+    await page.route(/records\?.*before=40.*since/, (route) => route.fulfill({ headers, body: '' }));
+    await page.evaluate("location.hash = '#/streams/orders?since=2020-01-01'");
     await expectOffsets(page, range(5, 30));
   });
 
@@ -709,7 +715,7 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     await expectOffsets(page, range(504, 529));
     await page.goBack();
     await expectOffsets(page, [4, 504, 1_004, 1_504, 2_001]);
-    await search(page, { where: 'n>4' });
+    await search(page, { where: 'n' });
     await page.waitForSelector('#records-notice:has-text("Field cannot be")');
     await search(page, { from: '1,2' });
     await page.waitForSelector('#records-notice:text("From must be an offset, such as 1,233.")');
@@ -810,5 +816,252 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     assert.deepEqual(rows, ['idleordersnone32 d 2 h', 'busyorders022 d 2 h']);
     await page.click('#lags a');
     await page.waitForSelector('#consumers tr:has-text("idle") td:text-is("2 d 2 h")');
+  });
+});
+
+/** The offsets of `paid` orders are multiples of `every`. The field, its value and their key hold markup. */
+const PAID = `<i>status=${SCRIPT}`;
+const ordersFrom = (from: number, to: number, every = 2) =>
+  range(from, to).map((offset) => {
+    const isPaid = offset % every === 0;
+    return {
+      key: isPaid ? IMAGE : 'other',
+      value: JSON.stringify({ '<i>status': isPaid ? SCRIPT : 'open', n: offset % 3 }),
+    };
+  });
+const multiples = (every: number, from: number, to: number) => range(from, to).filter((offset) => offset % every === 0);
+
+async function expectNoMarkup({ page, errors }: Opened): Promise<void> {
+  assert.equal(await page.locator('main :is(img, script, b[onclick])').count(), 0);
+  assert.deepEqual(errors, []);
+}
+
+suite('dashboard: keeps its place', { skip: reason }, () => {
+  test('an address shows the same rows in another window and after Back, and says when they are gone', async (t) => {
+    const { page, orders } = await browsing(t, ordersFrom(0, 200));
+    await search(page, { where: PAID });
+    await expectOffsets(page, multiples(2, 150, 200));
+    await orders.appendMany(ordersFrom(200, 400));
+    const other = await openPage(t, page.url());
+    await expectOffsets(other.page, multiples(2, 150, 200));
+    assert.equal(await other.page.inputValue('#where'), PAID);
+    await page.click('#older');
+    await expectOffsets(page, multiples(2, 100, 150));
+    await page.goBack();
+    await expectOffsets(page, multiples(2, 150, 200));
+    await orders.trim(190);
+    await other.page.getByText('The records before offset 190 were removed.').waitFor();
+    await expectOffsets(other.page, multiples(2, 190, 200));
+    await orders.trim(300);
+    await expectOffsets(other.page, []);
+    await other.page.click('#newer');
+    await expectOffsets(other.page, multiples(2, 300, 350));
+    await expectNoMarkup(other);
+  });
+
+  test('a duration becomes a time in the address, and a paused Live its offsets', async (t) => {
+    const records = [90, 30, 20].map((minutes) => ({ value: IMAGE, timestamp: Date.now() - minutes * 60_000 }));
+    const { page, orders } = await browsing(t, records, '?since=1h');
+    await expectOffsets(page, [1, 2]);
+    await page.clock.setFixedTime(Date.now() + 3_600_000);
+    await orders.append(IMAGE);
+    await expectOffsets(page, [1, 2, 3]);
+    await page.reload();
+    await expectOffsets(page, [1, 2, 3]);
+    assert.match(await page.inputValue('#since'), /^\d{4}-/);
+    await page.check('#tail');
+    await page.reload();
+    await expectOffsets(page, [1, 2, 3]);
+    await orders.appendMany(numbered(60));
+    await expectOffsets(page, range(1, 64));
+    await page.uncheck('#tail');
+    await orders.appendMany(numbered(60));
+    await page.reload();
+    await expectOffsets(page, range(1, 64));
+  });
+
+  test('Live shows all of a backlog that does not grow', async (t) => {
+    const { page, orders } = await browsing(t, [IMAGE]);
+    await expectOffsets(page, [0]);
+    await page.check('#tail');
+    await page.uncheck('#tail');
+    await orders.appendMany(numbered(1_300));
+    await page.check('#tail');
+    await page.getByText('Live is catching up.').waitFor();
+    await expectOffsets(page, range(0, 1_301));
+    assert.ok(await page.isHidden('#records-note'));
+  });
+
+  test('Live counts its backlog in matches, however many other records arrive', async (t) => {
+    const opened = await browsing(t, ordersFrom(0, 1), `?${new URLSearchParams({ key: IMAGE })}`);
+    const { page, orders } = opened;
+    await expectOffsets(page, [0]);
+    await page.check('#tail');
+    await page.uncheck('#tail');
+    await orders.appendMany(ordersFrom(1, 15_001, 50));
+    await page.check('#tail');
+    await expectOffsets(page, multiples(50, 0, 15_001));
+    await page.uncheck('#tail');
+    await orders.appendMany(ordersFrom(15_001, 16_301, 1));
+    page.on('request', (request) => request.url().includes('/follow?') && orders.appendMany(numbered(2_000)));
+    await page.check('#tail');
+    await expectOffsets(page, [...multiples(50, 0, 15_001), ...range(15_001, 16_301)]);
+    page.removeAllListeners('request');
+    await expectNoMarkup(opened);
+  });
+
+  test('Live goes on from an event that has only an id', async (t) => {
+    const { page, orders } = await browsing(t, ordersFrom(0, 1), '?key=none');
+    await page.getByText('No records here match').waitFor();
+    const body = 'retry: 2000\nid: +0:token\n\n: heartbeat\n\nid: 40:token\n\n';
+    await page.route(/follow\?.*from=1&/, async (route) => {
+      await orders.appendMany(numbered(50));
+      await route.fulfill({ body });
+    });
+    await Promise.all([page.waitForRequest(/follow\?.*from=41&/), page.check('#tail')]);
+    await expectOffsets(page, []);
+  });
+
+  test('Older and Newer repeat no row, never lead to an empty page, and keep the focus', async (t) => {
+    const opened = await browsing(t, [...numbered(10), ...ordersFrom(10, 410, 10)]);
+    const { page, orders } = opened;
+    await search(page, { key: IMAGE });
+    await expectOffsets(page, multiples(10, 160, 410));
+    await page.press('#older', 'Enter');
+    await expectOffsets(page, multiples(10, 10, 160));
+    assert.ok(await page.isDisabled('#older'));
+    for (const key of ['Enter', 'Tab', 'Enter']) await page.keyboard.press(key);
+    await expectOffsets(page, multiples(10, 160, 410));
+    await orders.appendMany(numbered(30));
+    await page.waitForSelector('#about dd:text-is("440")');
+    await page.keyboard.press('Enter');
+    await page.getByText('No newer record was found.').waitFor();
+    await expectOffsets(page, multiples(10, 160, 410));
+    assert.ok(await page.isDisabled('#newer'));
+    assert.equal(await page.evaluate('document.activeElement.id'), 'newer');
+    await expectNoMarkup(opened);
+  });
+
+  test('every condition of an address applies, and has a field', async (t) => {
+    const query = `?${new URLSearchParams([PAID, 'n=0'].map((text): [string, string] => ['where', text]))}`;
+    const opened = await browsing(t, ordersFrom(0, 60), query);
+    const { page } = opened;
+    const fields = page.locator('[name="where"]');
+    await expectOffsets(page, multiples(6, 0, 60));
+    assert.deepEqual(await Promise.all((await fields.all()).map((field) => field.inputValue())), [PAID, 'n=0', '']);
+    await expectAccessible(page, 'several conditions');
+    await fields.nth(1).fill('');
+    await fields.nth(2).fill('n=1');
+    await page.keyboard.press('Enter');
+    await expectOffsets(
+      page,
+      range(0, 10).map((index) => 6 * index + 4),
+    );
+    await expectNoMarkup(opened);
+  });
+
+  test('Go adds one entry to the history, and a link to a record does not narrow the next filter', async (t) => {
+    const { page } = await browsing(t, ordersFrom(0, 40));
+    await expectOffsets(page, range(15, 40));
+    await page.click('#records a:text-is("30")');
+    await expectOffsets(page, range(30, 40));
+    for (let presses = 0; presses < 3; presses += 1) {
+      await search(page, { key: IMAGE });
+      await expectOffsets(page, multiples(2, 0, 40));
+      if (presses === 1) await page.reload();
+    }
+    await page.goBack();
+    await expectOffsets(page, range(30, 40));
+  });
+
+  test('the search for streams survives a reload and Back', async (t) => {
+    const opened = await openPage(t, (await filled(t)).server.url);
+    const { page } = opened;
+    const name = '<b onclick=1>bold';
+    await page.fill('#filter', '<b onclick=');
+    await expectRows(page, name, name);
+    await page.reload();
+    await expectRows(page, name, name);
+    await page.click('#streams a');
+    await page.getByText('No records here.').waitFor();
+    await page.goBack();
+    await page.waitForSelector('#streams-count:text("1 of 3")');
+    assert.equal(await page.inputValue('#filter'), '<b onclick=');
+    await expectNoMarkup(opened);
+  });
+});
+
+suite('dashboard: losses, retries and long values', { skip: reason }, () => {
+  test('a consumer whose records retention has removed is a failure, also for a read-only server', async (t) => {
+    const { store, server, folder } = await served(t);
+    const name = '<b onclick=1>logs';
+    const stream = await store.stream(name);
+    await stream.appendMany(numbered(713).map((value) => ({ value, timestamp: Date.now() - 2 * 3_600_000 })));
+    await stream.storeOffset(IMAGE, 99, { durable: true });
+    await store.flush();
+    await stream.appendMany(numbered(10));
+    await stream.configure({ retention: { maxAge: 3_600_000 } });
+    await store.flush();
+    await store.compact();
+    assert.equal((await stream.info()).firstOffset, 713);
+    const reader = await serve(await folder.open({ readOnly: true }), { port: 0 });
+    atEnd(t, () => reader.close());
+    const opened = await openPage(t, 'about:blank');
+    const { page } = opened;
+    for (const { url } of [server, reader]) {
+      await page.goto(url);
+      await page.waitForSelector('#behind dd');
+      assert.equal(await textOf(page, '#failures'), `${IMAGE} on ${name}overtaken`);
+      assert.equal(await textOf(page, '#behind dd'), '10 · overtaken');
+      await page.click('#failures a');
+      await page.waitForSelector('#consumers .last-error:has-text("overtaken")');
+      assert.ok(await page.isHidden('#consumers-empty'));
+    }
+    await stream.trim(723);
+    await page.waitForSelector('#about dt:text-is("Offsets") + dd:text-is("none")');
+    await expectNoMarkup(opened);
+  });
+
+  test('records that wait for a retry have an age, in a table that fits 820 pixels', async (t) => {
+    const { store, server } = await served(t);
+    const name = `<b onclick=1>${'orders.'.repeat(8)}eu`;
+    const stream = await store.stream(name);
+    await stream.appendMany(numbered(4, IMAGE).map((value) => ({ value, timestamp: Date.now() - 5 * 3_600_000 })));
+    await leaveWaiting(stream);
+    const opened = await openPage(t, `${server.url}/#/consumers`, { viewport: { width: 820, height: 800 } });
+    const { page } = opened;
+    for (const table of ['#lags', '#consumers']) {
+      await page.waitForSelector(`${table} td:text-matches("^5 h \\\\d+ min$")`);
+      assert.ok((await page.locator(`${table} th`).boundingBox())!.width > 150, table);
+      const count = (await page.locator(`${table} .retries a`).boundingBox())!;
+      assert.ok(count.x + count.width < 820, table);
+      assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), 820);
+      if (table === '#lags') await page.click('#lags a');
+    }
+    await expectNoMarkup(opened);
+  });
+
+  test('a line with colour codes is text, and the preview of large JSON is indented', async (t) => {
+    const items = Array.from({ length: 400 }, (_, id) => ({ id, note: `a, ${IMAGE}` }));
+    const others = ['[INFO] started ', '[1 2 ', '[12] "a" ', '{}]'].map((start) => start.repeat(2_000));
+    const large = [{ items }, { text: 'a: "b", '.repeat(2_000) }];
+    const opened = await browsing(t, [
+      `\x1b[31m${IMAGE}\x1b[0m`,
+      ...large.map((value) => JSON.stringify(value)),
+      ...others,
+    ]);
+    await expectOffsets(opened.page, range(0, 7));
+    const [line, ...previews] = await opened.page.locator('#records pre').allTextContents();
+    assert.equal(line, String.raw`\x1b[31m${IMAGE}\x1b[0m`);
+    for (const [index, value] of large.entries()) {
+      const shown = previews[index]!.trimEnd();
+      assert.ok(shown.length > 4_096);
+      assert.equal(shown, JSON.stringify(value, undefined, 2).slice(0, shown.length));
+    }
+    assert.deepEqual(
+      previews.slice(2),
+      others.map((text) => text.slice(0, 4_096)),
+    );
+    await expectNoMarkup(opened);
   });
 });

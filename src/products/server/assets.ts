@@ -68,6 +68,7 @@ const SCRIPT = 'text/javascript; charset=utf-8';
 const STYLE = 'text/css; charset=utf-8';
 
 const PAGE_FILES: Readonly<Record<string, string>> = {
+  'address.js': SCRIPT,
   'api.js': SCRIPT,
   'app.js': SCRIPT,
   'attention.js': SCRIPT,
@@ -81,6 +82,7 @@ const PAGE_FILES: Readonly<Record<string, string>> = {
   'layout.css': STYLE,
   'overview.js': SCRIPT,
   'record-list.js': SCRIPT,
+  'record-reader.js': SCRIPT,
   'records.js': SCRIPT,
   'selection.js': SCRIPT,
   'stream.js': SCRIPT,

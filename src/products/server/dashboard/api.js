@@ -51,6 +51,8 @@ export async function get(path, { history, signal } = {}) {
   }
 }
 
+export const streamPathOf = (name) => `/v1/streams/${encodeURIComponent(name)}`;
+
 export const getJson = async (path) => (await get(path)).json();
 
 export async function linesOf(response) {
@@ -58,7 +60,7 @@ export async function linesOf(response) {
   return lines.filter((line) => line !== '').map((line) => JSON.parse(line));
 }
 
-/** Server-sent events. An `EventSource` would not carry the token. */
+/** Server-sent events, each with the `name`, `id` and `data` that it has. An `EventSource` would not carry the token. */
 export async function* eventsOf(response) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
@@ -66,9 +68,10 @@ export async function* eventsOf(response) {
     const blocks = (rest + chunk.value).split('\n\n');
     rest = blocks.pop();
     for (const block of blocks) {
-      const [, name, data] = /^(?:event: (\w+)|id: \S+)\ndata: (.*)$/s.exec(block) ?? [];
+      const fields = block.split('\n').map((line) => /^(\w*): (.*)$/s.exec(line)?.slice(1) ?? []);
+      const { event: name, id, data } = Object.fromEntries(fields);
       if (name === 'problem') throw new Problem(JSON.parse(data));
-      if (data !== undefined) yield { name, data: JSON.parse(data) };
+      yield { name, id, data: data && JSON.parse(data) };
     }
   }
 }
@@ -101,6 +104,7 @@ function askForToken(isWrong) {
     };
     byId('token-form').addEventListener('submit', done, { once: true });
     dialog.showModal();
+    byId('token').select();
   });
   return asking;
 }

@@ -1,9 +1,9 @@
 /** What an operator looks at first: failures, consumers that lag, and the streams that stand out. */
+import { addressOf } from './address.js';
 import { getJson } from './api.js';
 import { ageOf, keyOf, survey } from './consumers.js';
 import { byId, element, setNote, setRows, setText } from './dom.js';
 import { bytes, count, plural, span } from './format.js';
-import { addressOf } from './streams.js';
 
 const INTERVAL_MS = 5_000;
 const LISTED = 5;
@@ -27,7 +27,7 @@ export class Attention {
     const behind = lags.consumers.filter(({ lag }) => lag > 0).slice(0, LISTED);
     draw(
       'behind',
-      behind.map((consumer) => consumerRow(consumer, `${count(consumer.lag)} · ${ageOf(consumer)}`)),
+      behind.map((consumer) => consumerRow(consumer, lagText(consumer))),
       lags.surveyedAt === undefined ? UNCHECKED : 'No consumer is behind.',
     );
     if (performance.now() < this.#dueAt) return;
@@ -56,8 +56,12 @@ export class Attention {
 
 function drawFailures(overview, { failing, failingCount, surveyedAt }) {
   const rows = failing.slice(0, LISTED).map((consumer) => {
-    const { nextRetryAt, deadLetters } = consumer;
-    const texts = [nextRetryAt && 'retrying', deadLetters && plural(deadLetters, 'dead letter')];
+    const { overtaken, nextRetryAt, deadLetters } = consumer;
+    const texts = [
+      overtaken && 'overtaken',
+      nextRetryAt && 'retrying',
+      deadLetters && plural(deadLetters, 'dead letter'),
+    ];
     return consumerRow(consumer, texts.filter(Boolean).join(', '));
   });
   if (failingCount > LISTED)
@@ -78,6 +82,8 @@ function failuresOf({ failure, flush, background = {}, compaction, ownership }) 
     ]),
   ].flatMap(([name, text]) => (text ? { name, text } : []));
 }
+
+const lagText = (consumer) => `${count(consumer.lag)} · ${consumer.overtaken ? 'overtaken' : ageOf(consumer)}`;
 
 function consumerRow({ reference, stream, feed }, text) {
   const href = stream === undefined ? '#/consumers' : addressOf(stream);

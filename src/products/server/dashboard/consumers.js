@@ -1,8 +1,8 @@
 /** The consumers of all streams and feeds, those that fail first, then those furthest behind. */
+import { addressOf } from './address.js';
 import { getJson } from './api.js';
 import { byId, element, setBar, setRows, setText } from './dom.js';
 import { count, span, time, UNKNOWN } from './format.js';
-import { addressOf } from './streams.js';
 
 /** An answer may take the server a look at every stream. */
 const INTERVAL_MS = 5_000;

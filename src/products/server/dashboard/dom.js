@@ -24,6 +24,16 @@ export function setNote(node, text) {
   setText(node, text || '');
 }
 
+/** A button with the attribute `disabled` would lose the focus, so this one only looks and sounds disabled. */
+export function setEnabled(button, isEnabled) {
+  button.ariaDisabled = String(!isEnabled);
+}
+
+/** Calls `act` when the button is pressed while it is enabled. */
+export function onPress(button, act) {
+  button.addEventListener('click', () => button.ariaDisabled !== 'true' && act());
+}
+
 /** Names and values of a description list; the elements are kept as long as the names are the same. */
 export function setPairs(list, pairs) {
   const names = pairs.map(([name]) => name).join('\n');

@@ -1,6 +1,6 @@
 /** The feeds of the store, a page at a time. A store without any shows nothing. */
 import { getJson } from './api.js';
-import { byId, element, setRows, setText } from './dom.js';
+import { byId, element, onPress, setEnabled, setRows, setText } from './dom.js';
 import { bytes, count, UNKNOWN } from './format.js';
 
 /** With PostgreSQL, each feed of a page takes several queries. */
@@ -11,8 +11,8 @@ export class FeedList {
   #dueAt = 0;
 
   constructor() {
-    byId('feeds-previous').addEventListener('click', () => this.#turn(-1));
-    byId('feeds-next').addEventListener('click', () => this.#turn(1));
+    onPress(byId('feeds-previous'), () => this.#turn(-1));
+    onPress(byId('feeds-next'), () => this.#turn(1));
   }
 
   #turn(step) {
@@ -35,13 +35,10 @@ export class FeedList {
 }
 
 function drawPager(page, pages) {
-  const [previous, next, focused] = [byId('feeds-previous'), byId('feeds-next'), document.activeElement];
-  previous.disabled = page === 1;
-  next.disabled = page === pages;
+  setEnabled(byId('feeds-previous'), page > 1);
+  setEnabled(byId('feeds-next'), page < pages);
   byId('feeds-pager').hidden = pages === 1;
   setText(byId('feeds-page'), `Page ${count(page)} of ${count(pages)}`);
-  // A disabled button takes no keys.
-  if (focused?.disabled) (focused === next ? previous : next).focus();
 }
 
 function makeRow({ name }) {

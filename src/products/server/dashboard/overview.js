@@ -34,7 +34,7 @@ export class Overview {
 
   enter() {
     this.#attention.reset();
-    this.#streams.reset();
+    this.#streams.enter();
   }
 
   /** State and facts, which every view shows. */

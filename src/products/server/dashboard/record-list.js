@@ -1,85 +1,107 @@
-/** The records of a stream: a page of them, which Live continues with the server's event stream. */
-import { describe, eventsOf, get, linesOf } from './api.js';
-import { byId, element, setNote, setRows } from './dom.js';
+/** The records of a stream: a page of them, which Live continues. The address always leads back to the same rows. */
+import { addressOf, changed, HistoryEntry, visit } from './address.js';
+import { describe } from './api.js';
+import { byId, element, onPress, setEnabled, setNote, setRows } from './dom.js';
 import { count, plural } from './format.js';
+import { follow, PAGE, readRange } from './record-reader.js';
 import { recordRow } from './records.js';
-import { selectionOf, withoutBlanks } from './selection.js';
+import { fillForm, placed, queryOfForm, selectionOf, withFixedTimes } from './selection.js';
 
-const PAGE = 25;
-/** Bytes of a key or value that are asked for: more is told of, not shown. */
-const PREVIEW_BYTES = 4_096;
-/** Live keeps this many rows, and skips ahead once it is this many offsets behind. */
-const ROWS_MAX = 1_000;
-/** Live asks for this many records at most once a round, so that a busy stream costs neither side more. */
-const ROUND_RECORDS = 250;
-const ROUND_MS = 1_000;
+/** Live keeps this many rows, and an address that names both ends of a page loads as many. */
+const ROWS_MAX = 2_000;
 const DRAW_MS = 100;
 
 export class RecordList {
-  /** Its info, with its `path` and its `history` token. */
+  /** Its info, with its `history` token. */
   #stream;
-  /** The last such info since the address was opened, which outlasts a deletion. */
+  /** The last such info since the address was opened, which outlasts a deletion. At first, it is the address's. */
   #seen;
   /** Why the rows were replaced since then. */
   #replaced;
-  #fields = {};
+  #entry;
+  /** What the address asked for, with fixed times. */
+  #query = new URLSearchParams();
   #selection;
   /** Records, and gaps with the number of offsets `skipped`. They stand for the offsets of `#range`, once loaded. */
   #rows = [];
   #range;
   /** Counts from when Live is first ticked. From then on, only Live adds rows. */
   #skipped;
-  /** Aborts the read or the event stream that is under way. */
+  /** The read or the event stream that is under way: its `controller`, and what the page says meanwhile, as `note`. */
   #work;
+  /** Why the last press of Older or Newer has not turned the page. */
+  #deadEnd;
   #failure;
   #timer;
 
   constructor() {
-    const filters = () => ({ ...this.#fields, from: '', after: '', before: '' });
     byId('browse').addEventListener('submit', (event) => {
       event.preventDefault();
-      const fields = Object.fromEntries(new FormData(event.target));
-      this.#go(!fields.from && (fields.since || fields.until) ? { ...fields, after: -1 } : fields);
+      const query = queryOfForm(event.target);
+      const startsAtTime = !query.has('from') && (query.has('since') || query.has('until'));
+      this.#go(startsAtTime ? placed(query, { after: -1 }) : query);
     });
-    byId('oldest').addEventListener('click', () => this.#go({ ...filters(), after: -1 }));
-    byId('older').addEventListener('click', () => this.#go({ ...filters(), before: this.#range?.from }));
-    byId('newer').addEventListener('click', () => this.#go({ ...filters(), after: this.#range && this.#range.to - 1 }));
-    byId('newest').addEventListener('click', () => this.#go(filters()));
+    onPress(byId('oldest'), () => this.#go(placed(this.#query, { after: -1 })));
+    onPress(byId('older'), () => this.#turn(true));
+    onPress(byId('newer'), () => this.#turn(false));
+    onPress(byId('newest'), () => this.#go(placed(this.#query)));
     byId('view').addEventListener('change', () => {
       byId('records').replaceChildren();
       this.#draw();
     });
     byId('tail').addEventListener('change', () => {
       this.stop();
-      if (!byId('tail').checked) return;
+      this.#query = placed(this.#query);
       this.#skipped ??= 0;
       this.#draw();
+      if (!byId('tail').checked) return;
       byId('records-scroll').scrollTop = byId('records-scroll').scrollHeight;
       byId('records-controls').scrollIntoView();
-      void this.#advance();
+      this.#advance();
     });
   }
 
-  #go(fields) {
-    const query = new URLSearchParams(withoutBlanks(fields));
-    window.history.pushState(null, '', `${location.hash.split('?')[0]}${query.size > 0 ? '?' : ''}${query}`);
-    this.open(query);
+  #go(query) {
+    visit(query);
+    this.open();
     document.dispatchEvent(new Event('refresh'));
   }
 
-  /** Takes the query of the address. The next `update` loads its records. */
-  open(query) {
-    this.#fields = Object.fromEntries(query);
-    for (const input of byId('browse').querySelectorAll('input')) input.value = this.#fields[input.name] ?? '';
+  /** Looks for the nearest record first, so that the page is never left for an empty one. */
+  #turn(reverse) {
+    const range = this.#range;
+    if (range === undefined) return;
     byId('tail').checked = false;
-    this.#seen = this.#replaced = undefined;
+    this.stop();
+    const { durableOffset } = this.#stream;
+    const rest = reverse ? { from: 0, to: Math.min(range.from, durableOffset) } : { from: range.to, to: durableOffset };
+    const turn = async (signal) => {
+      const { records, edge } = await readRange(this.#source, rest, reverse, 1, signal);
+      const offset = records[0]?.offset;
+      if (offset !== undefined)
+        return this.#go(placed(this.#query, reverse ? { before: offset + 1 } : { after: offset - 1 }));
+      range[reverse ? 'from' : 'to'] = edge;
+      this.#deadEnd = `No ${reverse ? 'older' : 'newer'} record was found.`;
+    };
+    void this.#run(turn, 'Loading');
+    this.#draw();
+  }
+
+  /** Takes the current address. The next `update` loads its records. */
+  open() {
+    this.#entry = new HistoryEntry();
+    const { query } = this.#entry;
+    this.#query = withFixedTimes(query);
+    fillForm(byId('browse'), query);
+    byId('tail').checked = query.has('live');
+    this.#seen = query.has('history') ? { history: query.get('history') } : undefined;
+    this.#replaced = undefined;
     this.update(undefined);
   }
 
   stop() {
-    this.#work?.abort();
-    this.#work = undefined;
-    this.#failure = undefined;
+    this.#work?.controller.abort();
+    this.#work = this.#deadEnd = this.#failure = undefined;
   }
 
   /** Takes the stream as it is now, or `undefined` for none. */
@@ -95,103 +117,73 @@ export class RecordList {
       this.#range = undefined;
       this.#skipped = byId('tail').checked ? 0 : undefined;
     } else {
-      const kept = this.#rows.filter(({ offset }) => offset >= stream.firstOffset);
+      const kept = this.#rows.filter(({ offset, skipped = 1 }) => offset + skipped > stream.firstOffset);
       const hasLost = kept.length < this.#rows.length || holesOf(stream) !== holesOf(before);
       if (hasLost && this.#skipped === undefined) this.#range = undefined;
       this.#rows = kept;
     }
-    void this.#advance();
+    this.#advance();
     this.#draw();
   }
 
-  async #advance() {
+  #advance() {
     if (this.#stream === undefined || this.#work !== undefined || this.#failure?.retryable === false) return;
-    const { signal } = (this.#work = new AbortController());
-    try {
-      this.#selection = selectionOf(this.#fields);
+    void this.#run(async (signal) => {
+      this.#selection = selectionOf(this.#query);
       if (this.#range === undefined) await this.#load(this.#selection, signal);
-      else if (this.#skipped === undefined) await this.#fill(signal);
+      else if (this.#skipped === undefined && this.#selection.before === undefined) await this.#fill(signal);
       if (byId('tail').checked) await this.#follow(signal);
-    } catch (error) {
-      if (!signal.aborted) this.#failure = error;
-    }
-    if (signal.aborted) return;
+    });
+  }
+
+  async #run(task, note) {
+    const controller = new AbortController();
+    this.#work = { controller, note };
+    const failure = await task(controller.signal).catch((error) => error);
+    if (controller.signal.aborted) return;
+    this.#failure = failure;
     this.#work = undefined;
     this.#draw();
   }
 
-  async #load({ from, after, before = Infinity }, signal) {
-    const { durableOffset } = this.#stream;
-    const start = from ?? (after === undefined ? undefined : after + 1);
-    const range = { from: start ?? 0, to: Math.min(before, durableOffset) };
-    const { records, edge } = await this.#read(range, start === undefined, PAGE, signal);
-    if (before < durableOffset && start === undefined && records.length < PAGE)
-      return this.#load({ after: -1 }, signal);
-    this.#rows = start === undefined ? records.reverse() : records;
-    this.#range = start === undefined ? { ...range, from: edge } : { ...range, to: edge };
+  get #source() {
+    return { ...this.#stream, filter: this.#selection.filter };
+  }
+
+  async #load({ from, after, before }, signal) {
+    const start = after === undefined ? from : after + 1;
+    const reverse = start === undefined;
+    const range = { from: start ?? 0, to: Math.min(before ?? Infinity, this.#stream.durableOffset) };
+    const wanted = reverse || before === undefined ? PAGE : ROWS_MAX;
+    const { records, edge } = await readRange(this.#source, range, reverse, wanted, signal);
+    this.#rows = reverse ? records.reverse() : records;
+    this.#range = reverse ? { ...range, from: edge } : { ...range, to: edge };
     this.#draw();
   }
 
-  /** A page with room takes the records that were appended since. */
+  /** A page with room takes the records that were appended since, unless its address names its end. */
   async #fill(signal) {
     const range = this.#range;
     const rest = { from: range.to, to: this.#stream.durableOffset };
-    const { records, edge } = await this.#read(rest, false, PAGE - this.#rows.length, signal);
+    const { records, edge } = await readRange(this.#source, rest, false, PAGE - this.#rows.length, signal);
+    if (records.length > 0) this.#deadEnd = undefined;
     this.#rows.push(...records);
     range.to = edge;
   }
 
-  /** `edge` is where the read has stopped. The server ends a page early if few records match. */
-  async #read({ from, to }, reverse, wanted, signal) {
-    const records = [];
-    let edge = reverse ? to : from;
-    while (records.length < wanted && (reverse ? edge > from : edge < to)) {
-      const place = reverse ? { reverse, before: edge } : { from: edge, to };
-      const response = await this.#ask('records', { ...place, limit: wanted - records.length }, signal);
-      records.push(...(await linesOf(response)));
-      signal.throwIfAborted();
-      const next = response.headers.get('millrace-next')?.split('=')[1];
-      if (response.headers.get('millrace-more') === 'false') edge = reverse ? from : to;
-      else edge = Number(next ?? records.at(-1).offset + (reverse ? 0 : 1));
-    }
-    return { records, edge };
-  }
-
-  /** The token makes the server refuse, instead of answering with the records of another stream. */
-  async #ask(route, parameters, signal) {
-    const { path, history } = this.#stream;
-    const all = { ...parameters, ...this.#selection.filter, preview: PREVIEW_BYTES, onTrimmed: 'skip' };
-    const response = await get(`${path}/${route}?${new URLSearchParams(all)}`, { history, signal });
-    this.#failure = undefined;
-    return response;
-  }
-
   async #follow(signal) {
     const range = this.#range;
-    while (!signal.aborted) {
-      const round = new Promise((resolve) => setTimeout(resolve, ROUND_MS));
-      const response = await this.#ask('follow', { from: range.to, limit: ROUND_RECORDS }, signal);
-      for await (const { name, data } of eventsOf(response)) {
-        signal.throwIfAborted();
-        const { durableOffset } = this.#stream;
-        if (name === 'skipped') this.#skipTo(data.to);
-        else if (name !== 'end') this.#add(data, data.offset + 1);
-        else if (durableOffset - range.to > ROWS_MAX) this.#skipTo(durableOffset - PAGE);
+    for await (const { row, next, isBehind } of follow(this.#source, range.to, signal)) {
+      this.#failure = undefined;
+      this.#work.note = isBehind ? 'Live is catching up. Newest leads to the end of the stream.' : undefined;
+      this.#skipped += row?.skipped ?? 0;
+      range.to = next;
+      if (row !== undefined && this.#rows.push(row) > ROWS_MAX) {
+        this.#rows.shift();
+        range.from = this.#rows[0].offset;
       }
-      await round;
+      this.#timer ??= setTimeout(() => this.#draw(), DRAW_MS);
     }
-  }
-
-  #skipTo(next) {
-    const offset = this.#range.to;
-    this.#skipped += next - offset;
-    this.#add({ offset, skipped: next - offset }, next);
-  }
-
-  #add(row, next) {
-    this.#range.to = next;
-    if (this.#rows.push(row) > ROWS_MAX) this.#range.from = this.#rows.shift().offset + 1;
-    this.#timer ??= setTimeout(() => this.#draw(), DRAW_MS);
   }
 
   #draw() {
@@ -199,10 +191,7 @@ export class RecordList {
     this.#timer = undefined;
     const scroll = byId('records-scroll');
     const isAtEnd = scroll.scrollHeight - scroll.scrollTop - scroll.clientHeight < 2;
-    const make = (row) =>
-      row.skipped === undefined
-        ? recordRow(row, byId('view').value, this.#stream)
-        : element('tr', { class: 'gap' }, element('td', { colspan: 4 }, `${this.#skippedText(row.skipped)} here.`));
+    const make = (row) => (isRecord(row) ? recordRow(row, byId('view').value, this.#stream.name) : this.#gapRow(row));
     setRows(byId('records'), this.#rows, ({ offset }) => offset, make);
     scroll.classList.toggle('live', this.#skipped !== undefined);
     scroll.classList.toggle('loading', this.#range === undefined && this.#failure === undefined);
@@ -211,14 +200,32 @@ export class RecordList {
     const failure = this.#failure && describe(this.#failure).replace(/^where/, 'Field');
     setNote(byId('records-notice'), failure ?? this.#replaced);
     setNote(byId('records-note'), this.#stream && !this.#failure && this.#note());
-    // A disabled button loses the focus, so a page that is loading leaves them alone.
+    this.#entry?.rewrite(this.#shownQuery());
     if (this.#range === undefined) return;
-    byId('older').disabled = this.#range.from <= this.#stream.firstOffset;
-    byId('newer').disabled = this.#range.to >= this.#stream.durableOffset;
+    setEnabled(byId('older'), this.#range.from > this.#stream.firstOffset);
+    setEnabled(byId('newer'), this.#range.to < this.#stream.durableOffset);
+  }
+
+  /** The query that shows the same rows later. Of rows with gaps between them, it names those after the last gap. */
+  #shownQuery() {
+    if (byId('tail').checked) return placed(this.#query, { live: true });
+    const rows = this.#rows.slice(0, this.#rows.findLastIndex(isRecord) + 1);
+    if (rows.length === 0) return this.#query;
+    const end = { before: rows.at(-1).offset + 1, history: this.#stream.history };
+    const first = rows[rows.findLastIndex((row) => !isRecord(row)) + 1];
+    const hasOwnStart = this.#query.has('from') || this.#query.has('at');
+    return hasOwnStart ? changed(this.#query, end) : placed(this.#query, { after: first.offset - 1, ...end });
+  }
+
+  #gapRow({ offset, skipped }) {
+    const place = { after: offset - 1, before: offset + skipped, history: this.#stream.history };
+    const href = addressOf(this.#stream.name, placed(this.#query, place));
+    const link = element('a', { href }, `offsets ${count(offset)} to ${count(offset + skipped - 1)}`);
+    return element('tr', { class: 'gap' }, element('td', { colspan: 4 }, `${this.#skippedText(skipped)} here: `, link));
   }
 
   get #isFiltered() {
-    return Object.keys(this.#selection.filter).length > 0;
+    return this.#selection.filter.size > 0;
   }
 
   #skippedText(offsets) {
@@ -228,17 +235,24 @@ export class RecordList {
 
   #note() {
     if (this.#range === undefined) return 'Loading';
+    if (this.#deadEnd !== undefined) return this.#deadEnd;
     if (this.#skipped > 0) return `${this.#skippedText(this.#skipped)} in total.`;
-    const { from } = this.#selection;
-    if (from >= this.#stream.durableOffset) return `No record has the offset ${count(from)} yet.`;
+    if (this.#work?.note !== undefined) return this.#work.note;
+    const { from, after, before } = this.#selection;
+    const { firstOffset, durableOffset } = this.#stream;
+    if (from >= durableOffset) return `No record has the offset ${count(from)} yet.`;
     if (from === this.#range.from && from !== this.#rows[0]?.offset) {
       const other = this.#isFiltered ? ', or does not match the filters' : '';
       return `The record at offset ${count(from)} was removed${other}. The page starts after it.`;
     }
+    if (before !== undefined && after + 1 < firstOffset)
+      return `The records before offset ${count(firstOffset)} were removed.`;
     if (this.#rows.length > 0) return undefined;
     return this.#isFiltered ? 'No records here match the filters.' : 'No records here.';
   }
 }
+
+const isRecord = ({ skipped }) => skipped === undefined;
 
 /** What has made offsets name other records, if anything. Up to its first dot, a token identifies the stream. */
 function changeBetween(before, now) {

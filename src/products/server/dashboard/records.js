@@ -1,35 +1,38 @@
 /** A record as a row: keys, values and headers as text, pretty JSON or hexadecimal digits. Always as text nodes. */
-import { describe, download } from './api.js';
+import { recordAddressOf } from './address.js';
+import { describe, download, streamPathOf } from './api.js';
 import { element, setText } from './dom.js';
 import { bytes, plural, time } from './format.js';
 import { prettyJson } from './json.js';
-import { addressOf } from './streams.js';
 
 const HEX_ROW_BYTES = 16;
 /** Control characters that a browser would not show. */
 const INVISIBLE = /[^\P{Cc}\t\n\r]/gu;
+/** A colour code, once its escape character is visible. */
+const COLOUR_CODE = /(\\x1b\[[\d;]*m)/;
 /** Longer values open on demand. */
 const LINES_SHOWN = 3;
 const CHARACTERS_SHOWN = 180;
 
-/** `name` and `path` are the stream's, for the links to the record and to its whole value. */
-export function recordRow(record, view, { name, path }) {
+/** `name` is the stream's, for the links to the record and to its whole value. */
+export function recordRow(record, view, name) {
   const { offset, timestamp, key, value, keyBytes, valueBytes } = record;
+  const isValueCut = isCut(value, valueBytes);
   return element(
     'tr',
     {},
     element(
       'th',
       { scope: 'row', class: 'number' },
-      element('a', { href: `${addressOf(name)}?from=${offset}` }, String(offset)),
+      element('a', { href: recordAddressOf(name, offset) }, String(offset)),
     ),
     element('td', { class: 'time' }, time(timestamp)),
     element('td', { class: 'bytes' }, ...contentNodes(key, view, 'no key'), ...restOfKey(key, keyBytes)),
     element(
       'td',
       { class: 'bytes' },
-      ...contentNodes(value, view, 'tombstone'),
-      ...rest(record, valueBytes, path),
+      ...contentNodes(value, view, 'tombstone', isValueCut),
+      isValueCut ? restOfValue(record, name) : '',
       ...headerNodes(record, view),
     ),
   );
@@ -52,44 +55,52 @@ function headerNodes({ headers, headerCount, headerBytes }, view) {
   return [element('details', {}, element('summary', { class: 'muted' }, total), ...nodes)];
 }
 
+const isCut = (content, wholeBytes) => content !== null && bytesOf(content).length < wholeBytes;
+
 function restOfKey(key, keyBytes) {
-  if (key === null || bytesOf(key).length >= keyBytes) return [];
+  if (!isCut(key, keyBytes)) return [];
   return [element('p', { class: 'muted' }, `preview, ${bytes(keyBytes)} in total`)];
 }
 
 /** A value that was cut, and where all of it is. */
-function rest({ offset, value }, valueBytes, path) {
-  if (value === null || bytesOf(value).length >= valueBytes) return [];
+function restOfValue({ offset, valueBytes }, name) {
   const link = element('button', { type: 'button', class: 'link' }, 'download');
   const failure = element('span', { class: 'failure', role: 'alert' });
   link.addEventListener('click', () => {
     setText(failure, '');
-    download(`${path}/records/${offset}`, `record-${offset}`).catch((error) => {
+    download(`${streamPathOf(name)}/records/${offset}`, `record-${offset}`).catch((error) => {
       setText(failure, ` The download failed. ${describe(error)}`);
     });
   });
-  return [element('p', { class: 'muted' }, `preview, ${bytes(valueBytes)} in total · `, link, failure)];
+  return element('p', { class: 'muted' }, `preview, ${bytes(valueBytes)} in total · `, link, failure);
 }
 
-function contentNodes(content, view, absent) {
+function contentNodes(content, view, absent, isPreview) {
   if (content === null) return [element('span', { class: 'absent' }, absent)];
-  const isBinary = typeof content !== 'string' || (view === 'auto' && content.search(INVISIBLE) >= 0);
+  const isBinary = typeof content !== 'string' || (view === 'auto' && hasControls(content));
   if (content === '') return [element('span', { class: 'absent' }, 'empty')];
   if (isBinary || view === 'hex') return [hexNode(bytesOf(content))];
-  const pretty = view === 'auto' ? prettyJson(content) : undefined;
-  const text = content.replace(INVISIBLE, (control) => `\\x${hexOf(control.charCodeAt(0))}`);
-  return [textNode(pretty ?? text, pretty === undefined ? 'plain' : 'json')];
+  const pretty = view === 'auto' ? prettyJson(content, isPreview) : undefined;
+  const text = (pretty ?? content).replace(INVISIBLE, (control) => `\\x${hexOf(control.charCodeAt(0))}`);
+  return [textNode(text, pretty === undefined ? 'plain' : 'json')];
 }
+
+/** The escape character does not count, because log lines have it in their colour codes. */
+const hasControls = (text) => text.replaceAll('\x1b', '').search(INVISIBLE) >= 0;
 
 function textNode(text, kind) {
   const lines = text.split('\n');
-  if (lines.length <= LINES_SHOWN && text.length <= CHARACTERS_SHOWN) return element('pre', { class: kind }, text);
+  const all = element('pre', { class: kind }, ...withDimCodes(text));
+  if (lines.length <= LINES_SHOWN && text.length <= CHARACTERS_SHOWN) return all;
   // On one line a document says more than its first three lines would.
   const line = kind === 'json' ? lines.map((part) => part.trim()).join(' ') : (lines[0] ?? '');
   const isWhole = kind === 'json' && line.length <= CHARACTERS_SHOWN;
   const start = isWhole ? line : `${line.slice(0, CHARACTERS_SHOWN)}…`;
-  return element('details', {}, element('summary', { class: kind }, start), element('pre', { class: kind }, text));
+  return element('details', {}, element('summary', { class: kind }, ...withDimCodes(start)), all);
 }
+
+const withDimCodes = (text) =>
+  text.split(COLOUR_CODE).map((part, index) => (index % 2 === 0 ? part : element('span', { class: 'muted' }, part)));
 
 const hexOf = (byte) => byte.toString(16).padStart(2, '0');
 

@@ -1,28 +1,73 @@
-/** Which records the page of a stream shows. The address holds the fields as they were typed. */
+/** Which records a page shows: the query of its address, as the fields of a form and as the server's parameters. */
+import { changed } from './address.js';
 import { Problem } from './api.js';
+import { time } from './format.js';
 
 /** As the table shows it, or in ISO 8601. The server would read other forms in its own time zone. */
 const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:UTC|(Z|[+-]\d\d:\d\d))?)?$/;
-/** The server reads it as the time so long ago. */
-const DURATION = /^(\d+(\.\d+)?(ms|[smhdw]))+$/;
+/** One term of a duration such as `1h30m`. */
+const TERM = /(\d+(?:\.\d+)?)(ms|[smhdw])/gy;
+const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 const OFFSET = /^(\d{1,15}|\d{1,3}(,\d{3}){1,4})$/;
+/** The parameters that say where in a stream a page lies. `history` is the stream's token when it was shown. */
+const NO_PLACE = { from: '', at: '', after: '', before: '', history: '', live: '' };
 
 const invalid = (detail) => new Problem({ status: 400, detail, retryable: false });
 
-/** A page begins at `from` or `after`, or ends at `before` or the newest record. `filter` is for the server. */
-export function selectionOf({ from, after, before, since, until, key, where }) {
-  const filter = { since: timeOf('Since', since), until: timeOf('Until', until), key, where: where?.trim() };
-  if (Date.parse(filter.since) > Date.parse(filter.until)) throw invalid('Since must not be later than Until.');
+/** The filters of `query`, at another place in the stream. */
+export const placed = (query, place) => changed(query, { ...NO_PLACE, ...place });
+
+/** A page begins at `from` or `after`, ends at `before`, or both. With none of them, it ends at the newest record. */
+export function selectionOf(query) {
   return {
-    from: offsetOf(from),
-    after: after === '-1' ? -1 : offsetOf(after),
-    before: offsetOf(before),
-    filter: withoutBlanks(filter),
+    from: offsetOf(query.get('from') ?? query.get('at')),
+    after: query.get('after') === '-1' ? -1 : offsetOf(query.get('after')),
+    before: offsetOf(query.get('before')),
+    filter: filterOf(query),
   };
 }
 
-export const withoutBlanks = (fields) =>
-  Object.fromEntries(Object.entries(fields).filter(([, value]) => (value ?? '') !== ''));
+/** The server's parameters for the filters of a query that `withFixedTimes` has returned. */
+export function filterOf(query) {
+  const since = timeOf('Since', query.get('since'));
+  const until = timeOf('Until', query.get('until'));
+  if (Date.parse(since) > Date.parse(until)) throw invalid('Since must not be later than Until.');
+  const conditions = query.getAll('where').map((text) => ['where', text.trim()]);
+  return changed(conditions, { since, until, key: query.get('key'), contains: query.get('contains') });
+}
+
+/** Replaces a duration by the time so long ago, so that the query selects the same records later. */
+export function withFixedTimes(query) {
+  const now = Date.now();
+  const fixed = (name) => {
+    const text = query.get(name)?.trim();
+    if (!text || text.replace(TERM, '') !== '') return text;
+    return time(text.matchAll(TERM).reduce((at, [, amount, unit]) => at - amount * UNIT_MS[unit], now));
+  };
+  return changed(query, { since: fixed('since'), until: fixed('until') });
+}
+
+/** An input's `name` hides the form's property of that name, such as `contains`. Such an input has a `data-name`. */
+const nameOf = (input) => input.dataset.name ?? input.name;
+
+export const queryOfForm = (form) =>
+  changed([...form.querySelectorAll('input')].map((input) => [nameOf(input), input.value]));
+
+/** Shows a query in a form. Each condition gets a field of its own, and an empty field takes one more. */
+export function fillForm(form, query) {
+  const labels = [...form.querySelectorAll('label:has([name="where"])')];
+  const wanted = query.getAll('where').length + 1;
+  for (const label of labels.splice(wanted)) label.remove();
+  for (let count = labels.length; count < wanted; count += 1) {
+    const copy = labels[0].cloneNode(true);
+    copy.lastElementChild.removeAttribute('id');
+    labels.at(-1).after(copy);
+  }
+  for (const [name, inputs] of Map.groupBy(form.querySelectorAll('input'), nameOf)) {
+    const values = query.getAll(name);
+    inputs.forEach((input, index) => (input.value = values[index] ?? ''));
+  }
+}
 
 function offsetOf(text) {
   if (!text?.trim()) return undefined;
@@ -32,10 +77,9 @@ function offsetOf(text) {
 
 function timeOf(label, text) {
   if (!text?.trim()) return undefined;
-  if (DURATION.test(text.trim())) return text.trim();
   const [, day, clock = '00:00', zone = 'Z'] = TIME.exec(text.trim()) ?? [];
-  const time = `${day}T${clock}${zone}`;
+  const iso = `${day}T${clock}${zone}`;
   // `Date` takes 30 February for a day in March.
-  if (!Number.isNaN(Date.parse(time)) && new Date(day).toISOString().startsWith(day)) return time;
+  if (!Number.isNaN(Date.parse(iso)) && new Date(day).toISOString().startsWith(day)) return iso;
   throw invalid(`${label} must be a time, such as 2026-01-31 or 2026-01-31 12:00:30, or a duration such as 1h.`);
 }

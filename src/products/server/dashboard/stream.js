@@ -1,5 +1,5 @@
 /** One stream: what it holds, who reads it, and its records. */
-import { get } from './api.js';
+import { get, streamPathOf } from './api.js';
 import { ageOf, fillRetryCells, retryCells, survey } from './consumers.js';
 import { byId, setPairs, setRows, setText, element } from './dom.js';
 import { bytes, count, plural, span, time } from './format.js';
@@ -13,7 +13,7 @@ export class StreamView {
   enter() {
     if (byId('stream-name').textContent !== this.name) this.#clear();
     setText(byId('stream-name'), this.name);
-    this.#records.open(new URLSearchParams(/\?.*/.exec(location.hash)?.[0]));
+    this.#records.open();
   }
 
   /** Ends Live's event stream until the next refresh. */
@@ -29,8 +29,7 @@ export class StreamView {
   }
 
   async refresh(isCurrent) {
-    const path = `/v1/streams/${encodeURIComponent(this.name)}`;
-    const response = await get(path, { history: 'new' }).catch((error) => {
+    const response = await get(streamPathOf(this.name), { history: 'new' }).catch((error) => {
       if (error.status === 404 && isCurrent()) this.#clear();
       throw error;
     });
@@ -38,17 +37,18 @@ export class StreamView {
     if (!isCurrent() || document.hidden) return;
     drawAbout(info);
     drawMetadata(info.metadata);
-    this.#records.update({ ...info, path, history: response.headers.get('millrace-history') });
-    const { consumers } = info.consumers.some(({ lag }) => lag > 0) ? await survey() : info;
+    this.#records.update({ ...info, history: response.headers.get('millrace-history') });
+    const { consumers, failing = [] } = info.consumers.some(({ lag }) => lag > 0) ? await survey() : info;
     if (isCurrent())
       drawConsumers(
         info.consumers,
-        consumers.filter(({ stream }) => stream === info.name),
+        [...consumers, ...failing].filter(({ stream }) => stream === info.name),
       );
   }
 }
 
 function drawAbout(info) {
+  const { firstOffset, nextOffset } = info;
   const { compression, cleanup, retention, deletionDeadline, keyCompaction = {} } = info.config;
   const { maxBytes, maxAge, deleteWhenEmpty } = retention;
   const limits = [
@@ -63,7 +63,7 @@ function drawAbout(info) {
   ];
   setPairs(byId('about'), [
     ['Records', count(info.records)],
-    ['Offsets', info.nextOffset === 0 ? 'none' : `${count(info.firstOffset)} to ${count(info.nextOffset - 1)}`],
+    ['Offsets', firstOffset < nextOffset ? `${count(firstOffset)} to ${count(nextOffset - 1)}` : 'none'],
     ['Size', bytes(info.userBytes)],
     ['Stored', `${bytes(info.storedBytes)} in ${plural(info.segments, 'segment')}`],
     ['Tracking', bytes(info.trackingBytes)],

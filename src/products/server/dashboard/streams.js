@@ -1,6 +1,7 @@
 /** The list of streams, a page at a time, with the lag of their consumers. */
+import { addressOf, changed, HistoryEntry } from './address.js';
 import { getJson } from './api.js';
-import { byId, element, setNote, setRows, setText } from './dom.js';
+import { byId, element, onPress, setEnabled, setNote, setRows, setText } from './dom.js';
 import { bytes, compact, count, plural, UNKNOWN } from './format.js';
 
 const PAGE = 50;
@@ -9,9 +10,8 @@ const REST_FACTOR = 20;
 const CONSUMERS_SHOWN = 4;
 const LABELS = ['records', 'records/s', 'size', 'stored'];
 
-export const addressOf = (name) => `#/streams/${encodeURIComponent(name)}`;
-
 export class StreamList {
+  #entry;
   #text = '';
   /** The `after` of every page up to this one, without the first. */
   #trail = [];
@@ -26,27 +26,37 @@ export class StreamList {
       clearTimeout(timer);
       timer = setTimeout(() => this.#search(), 150);
     });
-    byId('streams-first').addEventListener('click', () => this.#turn([]));
-    byId('streams-previous').addEventListener('click', () => this.#turn(this.#trail.slice(0, -1)));
-    byId('streams-next').addEventListener('click', () => {
+    onPress(byId('streams-first'), () => this.#turn([]));
+    onPress(byId('streams-previous'), () => this.#turn(this.#trail.slice(0, -1)));
+    onPress(byId('streams-next'), () => {
       // Where the next page starts is known only once this one has arrived.
       if (this.#shown?.next !== undefined) this.#turn([...this.#trail, this.#shown.next]);
     });
   }
 
+  /** Takes the search of the current address. */
+  enter() {
+    this.#entry = new HistoryEntry();
+    const text = this.#entry.query.get('search') ?? '';
+    if (text !== this.#text) this.#trail = [];
+    this.#text = byId('filter').value = text;
+    this.#reset();
+  }
+
   #search() {
     this.#text = byId('filter').value.trim();
+    this.#entry.rewrite(changed([], { search: this.#text }));
     this.#turn([]);
   }
 
   #turn(trail) {
     this.#trail = trail;
-    this.reset();
+    this.#reset();
     document.dispatchEvent(new Event('refresh'));
   }
 
   /** What was seen a while ago says nothing of the rate now. */
-  reset() {
+  #reset() {
     this.#seen.clear();
     this.#shown = undefined;
   }
@@ -96,15 +106,11 @@ export class StreamList {
 }
 
 function drawPager(pagesBefore, hasNext) {
-  const [first, previous, next] = ['first', 'previous', 'next'].map((name) => byId(`streams-${name}`));
-  const focused = [first, previous, next].find((button) => button === document.activeElement);
-  first.disabled = pagesBefore === 0;
-  previous.disabled = pagesBefore === 0;
-  next.disabled = !hasNext;
+  setEnabled(byId('streams-first'), pagesBefore > 0);
+  setEnabled(byId('streams-previous'), pagesBefore > 0);
+  setEnabled(byId('streams-next'), hasNext);
   byId('streams-pager').hidden = pagesBefore === 0 && !hasNext;
   setText(byId('streams-page'), `Page ${count(pagesBefore + 1)}`);
-  // A disabled button takes no keys.
-  if (focused?.disabled) [next, previous, byId('filter')].find((control) => !control.disabled).focus();
 }
 
 function makeRow({ name }) {
