@@ -1,6 +1,7 @@
 /**
- * The last ids of a stream's publishers, in a producer's thread that holds the stream. It asks the store's thread for
- * each last id only once, because no other thread can append while this one holds the stream.
+ * The last ids of a stream's publishers, in a producer's thread that holds the stream. It asks the store's thread for a
+ * last id when that is first needed, and keeps the answer, because no other thread can append while this one holds the
+ * stream.
  */
 import { type LastPublished, TrackingState } from '../record/tracking-state.ts';
 import { addGap } from './refused-ids.ts';
@@ -36,11 +37,10 @@ export class HeldPublishers implements PublisherReferences {
     return this.#state.publishers.get(reference);
   }
 
-  published(reference: string, publishingId: number, offset: number): void {
+  published(reference: string, publishingId: number, offset: number, records: number = 1): void {
     const next = (this.publisher(reference)?.publishingId ?? -1) + 1;
-    if (publishingId > next) {
-      addGap(this.gaps.getOrInsert(reference, []), [next, publishingId - 1]);
-    }
+    const first = publishingId - records + 1;
+    if (first > next) addGap(this.gaps.getOrInsert(reference, []), [next, first - 1]);
     this.#remember(reference, publishingId, offset);
   }
 

@@ -113,7 +113,10 @@ export class ConsumerStates implements ConsumerTies {
     return this.#streams().open(name, options);
   }
 
-  /** Called whenever the program opens a stream, so that a stream for dead letters that it uses is never deleted. */
+  /**
+   * Called whenever the program opens a stream, so that a stream for dead letters that it uses is not deleted along
+   * with the consumer's source.
+   */
   noteOpening<Opened extends Stream | undefined>(name: string, opening: Promise<Opened>): Promise<Opened> {
     if (!name.startsWith(DEAD_LETTER_PREFIX)) return opening;
     return opening.then((stream) => {
@@ -144,7 +147,7 @@ export class ConsumerStates implements ConsumerTies {
     for (const { name } of states) {
       const summary = await unlessGone(this.#summary(name), undefined);
       if (summary === undefined) continue;
-      const { reference, deadLetters, deadLetter, nextRetryAt, lastError } = summary;
+      const { reference, deadLetters, deadLetter, failures, nextRetryAt, lastError } = summary;
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
       // Predict what the consumer will do at its next start. If its offset was moved back, it drops the waiting records
       // after that offset. If the offset was moved forward, at least past the last record that it has finished, it
@@ -163,6 +166,7 @@ export class ConsumerStates implements ConsumerTies {
         waiting,
         deadLetters,
         ...(deadLetters > 0 && deadLetter !== undefined && { deadLetterStream: deadLetter }),
+        ...(failures !== undefined && { failures }),
         ...(waiting > 0 && nextRetryAt !== undefined && { nextRetryAt }),
         ...(lastError !== undefined && { lastError: await this.#withText(prefixOf(sourceId, reference), lastError) }),
       });
@@ -259,8 +263,8 @@ export class ConsumerStates implements ConsumerTies {
 
   /**
    * Deletes the stream for dead letters of a consumer whose source is gone. It does so only if the stream has the
-   * default name, which is derived from the source and the reference, and nobody has opened, written, configured or
-   * consumed it.
+   * default name, which is derived from the source and the reference, this program has not opened it, nobody has
+   * written or consumed it, and it has no retention limit or metadata.
    */
   async #deleteUnusedDeadLetters(stateName: string, sourceName: string): Promise<void> {
     const streams = this.#streams();
