@@ -573,10 +573,14 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     await expectOffsets(page, [0]);
     const burst = numbered(100_000);
     // Live asks once a second. Tied to that, the load stays the same on a slow machine.
-    page.on('request', (request) => request.url().includes('/follow?') && orders.appendMany(burst));
+    let isBusy = true;
+    await page.route(/\/follow\?/, async (route) => {
+      if (isBusy) await orders.appendMany(burst);
+      await route.continue();
+    });
     await page.check('#tail');
     await page.waitForSelector('#records:has(.gap):not(:has([data-key="0"]))');
-    page.removeAllListeners('request');
+    isBusy = false;
     const offset = await orders.append('last');
     await page.waitForSelector(`#records tr:last-child[data-key="${offset}"]`);
     const rows = await page.evaluate<[string, string][]>(
@@ -960,6 +964,18 @@ suite('dashboard: keeps its place', { skip: reason }, () => {
     await expectNoMarkup(opened);
   });
 
+  test('texts and comparisons filter a page and Live', async (t) => {
+    const opened = await browsing(t, ordersFrom(0, 12));
+    const { page, orders } = opened;
+    await search(page, { text: SCRIPT, where: 'n>=1' });
+    await expectOffsets(page, [2, 4, 8, 10]);
+    await page.check('#tail');
+    await orders.appendMany(ordersFrom(12, 16));
+    await expectOffsets(page, [2, 4, 8, 10, 14]);
+    assert.equal(await page.locator('[data-name="contains"]').count(), 2);
+    await expectNoMarkup(opened);
+  });
+
   test('Go adds one entry to the history, and a link to a record does not narrow the next filter', async (t) => {
     const { page } = await browsing(t, ordersFrom(0, 40));
     await expectOffsets(page, range(15, 40));
@@ -1052,7 +1068,7 @@ suite('dashboard: losses, retries and long values', { skip: reason }, () => {
     ]);
     await expectOffsets(opened.page, range(0, 7));
     const [line, ...previews] = await opened.page.locator('#records pre').allTextContents();
-    assert.equal(line, String.raw`\x1b[31m${IMAGE}\x1b[0m`);
+    assert.equal(line, IMAGE);
     for (const [index, value] of large.entries()) {
       const shown = previews[index]!.trimEnd();
       assert.ok(shown.length > 4_096);
@@ -1062,6 +1078,8 @@ suite('dashboard: losses, retries and long values', { skip: reason }, () => {
       previews.slice(2),
       others.map((text) => text.slice(0, 4_096)),
     );
+    await opened.page.selectOption('#view', 'text');
+    assert.equal(await textOf(opened.page, '#records pre'), String.raw`\x1b[31m${IMAGE}\x1b[0m`);
     await expectNoMarkup(opened);
   });
 });

@@ -3,10 +3,11 @@ import { addressOf, changed, HistoryEntry, visit } from './address.js';
 import { describe } from './api.js';
 import { byId, element, onPress, setEnabled, setNote, setRows } from './dom.js';
 import { count, plural } from './format.js';
-import { follow, PAGE, readRange } from './record-reader.js';
+import { follow, readRange } from './record-reader.js';
 import { recordRow } from './records.js';
 import { fillForm, placed, queryOfForm, selectionOf, withFixedTimes } from './selection.js';
 
+const PAGE = 25;
 /** Live keeps this many rows, and an address that names both ends of a page loads as many. */
 const ROWS_MAX = 2_000;
 const DRAW_MS = 100;

@@ -4,7 +4,6 @@
  */
 import { eventsOf, get, linesOf, streamPathOf } from './api.js';
 
-export const PAGE = 25;
 /** Bytes of a key or value that are asked for: more is told of, not shown. */
 export const PREVIEW_BYTES = 4_096;
 /** Live asks for this many records at most once a round, so that a busy stream costs neither side more. */
@@ -74,9 +73,9 @@ class Backlog {
     this.#newest = newestFirst[0]?.offset ?? next;
     this.#setbacks = this.isLarge ? this.#setbacks + Number(hasGrown) : 0;
     if (this.#setbacks < SETBACKS_MAX) return undefined;
-    this.#setbacks = 0;
+    // Exactly one round is left, so the next one skips again only if the backlog has grown again.
     this.isLarge = false;
-    return newestFirst[PAGE - 1].offset;
+    return newestFirst[ROUND_RECORDS - 1].offset;
   }
 }
 

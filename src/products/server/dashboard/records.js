@@ -8,8 +8,8 @@ import { prettyJson } from './json.js';
 const HEX_ROW_BYTES = 16;
 /** Control characters that a browser would not show. */
 const INVISIBLE = /[^\P{Cc}\t\n\r]/gu;
-/** A colour code, once its escape character is visible. */
-const COLOUR_CODE = /(\\x1b\[[\d;]*m)/;
+/** A terminal's code for a colour. Only the views of plain text and hexadecimal digits show it. */
+const COLOUR_CODE = /[^\P{Cc}\t\n\r]\[[\d;:]*m/gu;
 /** Longer values open on demand. */
 const LINES_SHOWN = 3;
 const CHARACTERS_SHOWN = 180;
@@ -81,7 +81,8 @@ function contentNodes(content, view, absent, isPreview) {
   if (content === '') return [element('span', { class: 'absent' }, 'empty')];
   if (isBinary || view === 'hex') return [hexNode(bytesOf(content))];
   const pretty = view === 'auto' ? prettyJson(content, isPreview) : undefined;
-  const text = (pretty ?? content).replace(INVISIBLE, (control) => `\\x${hexOf(control.charCodeAt(0))}`);
+  const readable = pretty ?? (view === 'auto' ? content.replace(COLOUR_CODE, '') : content);
+  const text = readable.replace(INVISIBLE, (control) => `\\x${hexOf(control.charCodeAt(0))}`);
   return [textNode(text, pretty === undefined ? 'plain' : 'json')];
 }
 
@@ -90,17 +91,14 @@ const hasControls = (text) => text.replaceAll('\x1b', '').search(INVISIBLE) >= 0
 
 function textNode(text, kind) {
   const lines = text.split('\n');
-  const all = element('pre', { class: kind }, ...withDimCodes(text));
+  const all = element('pre', { class: kind }, text);
   if (lines.length <= LINES_SHOWN && text.length <= CHARACTERS_SHOWN) return all;
   // On one line a document says more than its first three lines would.
   const line = kind === 'json' ? lines.map((part) => part.trim()).join(' ') : (lines[0] ?? '');
   const isWhole = kind === 'json' && line.length <= CHARACTERS_SHOWN;
   const start = isWhole ? line : `${line.slice(0, CHARACTERS_SHOWN)}…`;
-  return element('details', {}, element('summary', { class: kind }, ...withDimCodes(start)), all);
+  return element('details', {}, element('summary', { class: kind }, start), all);
 }
-
-const withDimCodes = (text) =>
-  text.split(COLOUR_CODE).map((part, index) => (index % 2 === 0 ? part : element('span', { class: 'muted' }, part)));
 
 const hexOf = (byte) => byte.toString(16).padStart(2, '0');
 

@@ -9,6 +9,8 @@ const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:UTC|(
 const TERM = /(\d+(?:\.\d+)?)(ms|[smhdw])/gy;
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 const OFFSET = /^(\d{1,15}|\d{1,3}(,\d{3}){1,4})$/;
+/** The filters that the server takes more than once. */
+const REPEATABLE = ['where', 'contains'];
 /** The parameters that say where in a stream a page lies. `history` is the stream's token when it was shown. */
 const NO_PLACE = { from: '', at: '', after: '', before: '', history: '', live: '' };
 
@@ -33,7 +35,8 @@ export function filterOf(query) {
   const until = timeOf('Until', query.get('until'));
   if (Date.parse(since) > Date.parse(until)) throw invalid('Since must not be later than Until.');
   const conditions = query.getAll('where').map((text) => ['where', text.trim()]);
-  return changed(conditions, { since, until, key: query.get('key'), contains: query.get('contains') });
+  const texts = query.getAll('contains').map((text) => ['contains', text]);
+  return changed([...conditions, ...texts], { since, until, key: query.get('key') });
 }
 
 /** Replaces a duration by the time so long ago, so that the query selects the same records later. */
@@ -53,19 +56,22 @@ const nameOf = (input) => input.dataset.name ?? input.name;
 export const queryOfForm = (form) =>
   changed([...form.querySelectorAll('input')].map((input) => [nameOf(input), input.value]));
 
-/** Shows a query in a form. Each condition gets a field of its own, and an empty field takes one more. */
+/** Shows a query in a form. Each value of a repeatable filter gets its own field, and an empty one follows. */
 export function fillForm(form, query) {
-  const labels = [...form.querySelectorAll('label:has([name="where"])')];
-  const wanted = query.getAll('where').length + 1;
+  for (const name of REPEATABLE) setFieldCount(form, name, query.getAll(name).length + 1);
+  for (const [name, inputs] of Map.groupBy(form.querySelectorAll('input'), nameOf)) {
+    const values = query.getAll(name);
+    inputs.forEach((input, index) => (input.value = values[index] ?? ''));
+  }
+}
+
+function setFieldCount(form, name, wanted) {
+  const labels = [...form.querySelectorAll('label')].filter(({ control }) => nameOf(control) === name);
   for (const label of labels.splice(wanted)) label.remove();
   for (let count = labels.length; count < wanted; count += 1) {
     const copy = labels[0].cloneNode(true);
     copy.lastElementChild.removeAttribute('id');
     labels.at(-1).after(copy);
-  }
-  for (const [name, inputs] of Map.groupBy(form.querySelectorAll('input'), nameOf)) {
-    const values = query.getAll(name);
-    inputs.forEach((input, index) => (input.value = values[index] ?? ''));
   }
 }
 
