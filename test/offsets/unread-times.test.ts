@@ -53,7 +53,7 @@ test('a record that key compaction has removed is not unread, but one that waits
   assert.deepEqual(await daysIn(store), { reader: 7, deliver: 8 });
 });
 
-/** Runs the consumer `mail` until `waiting` records wait. Those from `failsFrom` on fail, and the others are handled. */
+/** Runs the consumer `mail` until `waiting` records wait. Those from `failsFrom` on fail, and the others succeed. */
 async function retry(source: Stream | Feed, failsFrom: number, waiting: number): Promise<void> {
   const stop = new AbortController();
   const handle = ({ offset }: { offset: number }) => (offset < failsFrom ? undefined : Promise.reject(new Error('no')));

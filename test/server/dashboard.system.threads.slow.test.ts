@@ -897,7 +897,7 @@ suite('dashboard: keeps its place', { skip: reason }, () => {
   });
 
   test('Live counts its backlog in matches, however many other records arrive', async (t) => {
-    const opened = await browsing(t, ordersFrom(0, 1), `?${new URLSearchParams({ key: IMAGE })}`);
+    const opened = await browsing(t, ordersFrom(0, 1), `?key=${encodeURIComponent(IMAGE)}`);
     const { page, orders } = opened;
     await expectOffsets(page, [0]);
     await page.check('#tail');
@@ -947,7 +947,7 @@ suite('dashboard: keeps its place', { skip: reason }, () => {
   });
 
   test('every condition of an address applies, and has a field', async (t) => {
-    const query = `?${new URLSearchParams([PAID, 'n=0'].map((text): [string, string] => ['where', text]))}`;
+    const query = `?where=${encodeURIComponent(PAID)}&where=n=0`;
     const opened = await browsing(t, ordersFrom(0, 60), query);
     const { page } = opened;
     const fields = page.locator('[name="where"]');

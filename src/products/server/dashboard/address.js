@@ -15,6 +15,7 @@ export function changed(query, fields = {}) {
 
 /** Gives the current view another query, without an event. The same request as the last one adds no entry. */
 export function visit(query) {
+  const { history } = window;
   const asked = String(changed(query));
   const isRepeated = asked === (history.state ?? String(currentQuery()));
   history[isRepeated ? 'replaceState' : 'pushState'](asked, '', withQuery(currentPath(), asked));
@@ -29,7 +30,7 @@ export class HistoryEntry {
   rewrite(query) {
     const hash = withQuery(currentPath(), query);
     if (location.hash !== this.#hash || hash === this.#hash) return;
-    history.replaceState(history.state ?? String(this.query), '', hash);
+    window.history.replaceState(window.history.state ?? String(this.query), '', hash);
     this.#hash = location.hash;
   }
 }

@@ -60,7 +60,7 @@ export async function linesOf(response) {
   return lines.filter((line) => line !== '').map((line) => JSON.parse(line));
 }
 
-/** Server-sent events, each with the `name`, `id` and `data` that it has. An `EventSource` would not carry the token. */
+/** Server-sent events, each with any `name`, `id` and `data`. An `EventSource` would not carry the token. */
 export async function* eventsOf(response) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';

@@ -223,8 +223,8 @@ function consumerSchemas(): Schemas {
       type: 'number',
       minimum: 0,
       description:
-        'Milliseconds from the timestamp of the first record that `lag` counts, which may be a waiting one, until the ' +
-        'survey. It is 0 without such a record, and absent if that has not been read.',
+        'Milliseconds from the timestamp of the first record that `lag` counts, which may be a waiting one, until ' +
+        'the survey. It is 0 without such a record, and absent if that has not been read.',
     },
   });
   return {
