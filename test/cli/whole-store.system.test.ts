@@ -93,7 +93,7 @@ test('records that wait for a retry have an age', async (t) => {
   const stream = await (await folder.open()).stream('s');
   await stream.appendMany(['a', 'b', 'c', 'd'].map((value) => ({ value, timestamp: Date.now() - 5 * 3_600_000 })));
   await leaveWaiting(stream);
-  assert.match(await hostOf(t).succeed(['offsets', folder.dir]), /deliver +3 +3 +5h\S* +3 +1\n/);
+  assert.match(await hostOf(t).succeed(['offsets', folder.dir]), /deliver +3 +3 +5h \d+m +3 +1\n/);
 });
 
 test('an overtaken consumer is marked, and a caught-up one is not', async (t) => {

@@ -719,7 +719,7 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     await expectOffsets(page, range(504, 529));
     await page.goBack();
     await expectOffsets(page, [4, 504, 1_004, 1_504, 2_001]);
-    await search(page, { where: 'n' });
+    await search(page, { where: 'n:4' });
     await page.waitForSelector('#records-notice:has-text("Field cannot be")');
     await search(page, { from: '1,2' });
     await page.waitForSelector('#records-notice:text("From must be an offset, such as 1,233.")');
