@@ -824,7 +824,7 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
 });
 
 /** The offsets of `paid` orders are multiples of `every`. The field, its value and their key hold markup. */
-const PAID = `<i>status=${SCRIPT}`;
+const PAID = JSON.stringify({ '<i>status': SCRIPT });
 const ordersFrom = (from: number, to: number, every = 2) =>
   range(from, to).map((offset) => {
     const isPaid = offset % every === 0;
