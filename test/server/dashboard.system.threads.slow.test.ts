@@ -284,13 +284,13 @@ suite('dashboard: consumers and times', { skip: reason }, () => {
     await Promise.all([stream.storeOffset('done', 4), stream.storeOffset('slow', 0)]);
     await stream.trim(5);
     const { page } = await openPage(t, `${client.server.url}/#/consumers`);
-    const expectMark = async (table: string): Promise<void> => {
+    const expectMark = async (table: string, names: RegExp): Promise<void> => {
       await page.waitForSelector(`${table} tr`);
-      assert.match((await page.locator(`${table} th`).allTextContents()).join(), /^done,slowovertaken/);
+      assert.match((await page.locator(`${table} th`).allTextContents()).join(), names);
     };
-    await expectMark('#lags');
+    await expectMark('#lags', /^slowovertaken.*,done$/);
     await page.click('#lags a');
-    await expectMark('#consumers');
+    await expectMark('#consumers', /^done,slowovertaken/);
     await page.goto(`${client.server.url}/#/streams`);
     await page.waitForSelector('.lag');
     assert.deepEqual(await page.locator('.lag').allTextContents(), ['done 0', 'slow 0, overtaken']);
