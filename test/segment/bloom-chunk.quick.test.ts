@@ -8,7 +8,7 @@ import { MemoryObjectStore } from '../../src/object/memory-object-store.ts';
 import { ReadFilter } from '../../src/read/read-filter.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { CHUNK_TYPE } from '../../src/segment/chunk-format.ts';
-import { chunkBody, type StoredChunk } from '../../src/segment/chunk-reader.ts';
+import { chunkBody, chunkTracking, type StoredChunk } from '../../src/segment/chunk-reader.ts';
 import { SegmentReader } from '../../src/segment/reader.ts';
 import { verifySegment } from '../../src/segment/verify.ts';
 import type { SegmentWriter } from '../../src/segment/writer.ts';
@@ -26,6 +26,14 @@ async function written(fill: (writer: SegmentWriter) => Promise<void>) {
   const reader = await SegmentReader.open(new MemorySource(content), FACTS);
   const problems = (await verifySegment(new MemorySource(content), FACTS)).problems.map(({ message }) => message);
   return { content, reader, problems, chunks: await Array.fromAsync(reader.chunks(reader.footer.run(0))) };
+}
+
+async function storeWith(content: Buffer) {
+  const objects = new MemoryObjectStore();
+  const sink = await objects.create(FACTS.objectKey);
+  await sink.write(content);
+  await sink.commit();
+  return objects;
 }
 
 const isBloom = ({ header }: StoredChunk) => header.type === CHUNK_TYPE.blooms;
@@ -64,10 +72,7 @@ test('a long run has a Bloom chunk for each MiB of filters, also after a copy, a
   assert.deepEqual([first.chunks.filter(isBloom).length, chunks.filter(isBloom).length], [3, 3]);
   assert.ok(chunks.every((chunk, at) => chunk.bytes.length <= MIB && reader.footer.bloomChunkOf(at) !== undefined));
 
-  const objects = new MemoryObjectStore();
-  const sink = await objects.create(FACTS.objectKey);
-  await sink.write(content);
-  await sink.commit();
+  const objects = await storeWith(content);
   const segments = new SegmentAccess(objects, FACTS.storeId, 0);
   const run = { ...reader.footer.run(0), objectKey: FACTS.objectKey, endOffset: 80, trackingSnapshot: false };
   await segments.index(run);
@@ -82,6 +87,19 @@ test('a long run has a Bloom chunk for each MiB of filters, also after a copy, a
   for (const reverse of [false, true]) {
     for (const offset of [0, 1, 35, 36, 79]) assert.deepEqual(await scan(`id-${offset}`, reverse), [[offset], 4]);
     assert.deepEqual(await scan('id-2', reverse, 1, 6), [[2], 2]);
+  }
+});
+
+test('the tracking of a run is found in the last chunk before its Bloom chunk', async () => {
+  const { content, reader, chunks } = await written(async (writer) => {
+    for (const offset of [0, 1]) await writer.addChunk(chunkAt(offset));
+    await writer.addChunk({ ...chunkAt(2), trailer: text('delta') });
+  });
+  assert.ok(isBloom(chunks.at(-1)!));
+  const run = { ...reader.footer.run(0), objectKey: FACTS.objectKey, endOffset: 3, trackingSnapshot: false };
+  for (const isShared of [false, true]) {
+    const segments = new SegmentAccess(await storeWith(content), FACTS.storeId, 0, { isShared });
+    assert.equal(Buffer.from(chunkTracking(await segments.trackingChunk(run))).toString(), 'delta');
   }
 });
 
