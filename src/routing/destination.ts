@@ -54,7 +54,7 @@ class Destination extends Writable implements LineDestination, LineBuffer {
   /** How many writes at the front of Node's buffer are appended already. */
   #ahead = 0;
   /** The calls for which no write waits yet. */
-  #appends: Promise<unknown>[] = [];
+  readonly #appends: Promise<unknown>[] = [];
   /** How many calls are neither durable nor refused. */
   #underWay = 0;
   /** Whether the store has refused a call at once, because it is closed or has failed. */

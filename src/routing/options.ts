@@ -19,7 +19,7 @@ export interface LineRouting extends LineFields {
   /**
    * The whole name of the stream that takes each *odd* line, which would otherwise be refused. Such a line is stored as
    * it is, with its timestamp if that can be read, and as several records if it exceeds `maxRecordBytes`. If the name
-   * begins with `prefix`, other lines can choose the stream too. It is created with `ifNew`, but with no key compaction.
+   * begins with `prefix`, other lines can choose the stream too. It is created with `ifNew`, except for `cleanup`.
    */
   readonly oddStream?: string | undefined;
 }

@@ -148,9 +148,11 @@ export class PartOpener {
   /** The lines of these parts become odd. If no stream takes them, the whole call is refused. */
   #refuse(call: RoutedCall, parts: readonly Part[], error: MillraceError): void {
     const { oddStream } = call.routing;
-    if (oddStream === undefined || parts.some(({ name }) => name === oddStream)) return this.#host.refused(call, error);
-    call.makeOdd(parts);
-    this.#host.odd(call, error.message);
+    if (oddStream === undefined || parts.some(({ name }) => name === oddStream)) this.#host.refused(call, error);
+    else {
+      call.makeOdd(parts);
+      this.#host.odd(call, error.message);
+    }
   }
 
   #opened(name: string): OpenStream | undefined {

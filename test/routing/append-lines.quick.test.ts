@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { promiseHooks } from 'node:v8';
 import { SeededRandom } from '../../src/base/random.ts';
 import { switchTextKernel } from '../../src/codec/text-memory.ts';
 import { MillraceError, type Store } from '../../src/index.ts';
@@ -142,18 +143,18 @@ for (const kind of ['local', 'diskless', 'shared']) {
     const store = await folder.open(options);
     const random = new SeededRandom(160);
     const buffer = Buffer.alloc(20_000);
-    const model: Record<string, string[]> = {};
+    const model = new Map<string, string[]>();
     const calls: Promise<unknown>[] = [];
     for (let step = 0; step < 300; step += 1) {
       const tenant = (): number => random.below(2 + (step >> 3));
       if (random.below(8) === 0) {
         const name = `logs.${tenant()}`;
         calls.push(store.deleteStream(name));
-        delete model[name];
+        model.delete(name);
       }
       const chosen = Array.from({ length: random.below(20) }, tenant);
       const lines = chosen.map((id, at) => line(id, `${step} ${at}`.padEnd(200)));
-      for (const [at, id] of chosen.entries()) (model[`logs.${id}`] ??= []).push(lines[at] as string);
+      for (const [at, id] of chosen.entries()) model.getOrInsert(`logs.${id}`, []).push(lines[at] as string);
       calls.push(store.appendLines(buffer.subarray(0, buffer.write(lines.join('\n'))), BY_TENANT));
       buffer.fill(0);
       if (random.below(30) === 0) await calls.at(-1);
@@ -161,7 +162,10 @@ for (const kind of ['local', 'diskless', 'shared']) {
     }
     calls.push(store.appendLines(line('last'), BY_TENANT), store.close());
     await Promise.all(calls);
-    assert.deepEqual(await contents(await folder.open(options)), { ...model, 'logs.last': [line('last')] });
+    assert.deepEqual(await contents(await folder.open(options)), {
+      ...Object.fromEntries(model),
+      'logs.last': [line('last')],
+    });
   });
 }
 
@@ -218,10 +222,9 @@ test('calls wait for room in a full ring, and behind a truncation', async (t) =>
 test('a call for open streams makes as many promises for 200 streams as for two', async (t) => {
   const store = await openStore(t, { wal: { slotBytes: 1 << 20 } });
   await store.appendLines(tenants(200), BY_TENANT);
-  const { promiseHooks } = await import('node:v8');
   const promisesOf = async (chunk: string): Promise<number> => {
     let promises = 0;
-    const stop = promiseHooks.onInit(() => void (promises += 1));
+    const stop = promiseHooks.onInit(() => void (promises += 1)) as () => void;
     const appended = store.appendLines(chunk, BY_TENANT);
     stop();
     await appended;

@@ -16,7 +16,8 @@ function run(options: object, program: string, ...flags: string[]) {
   return spawnSync(process.execPath, [...flags, '--input-type=module', '-e', start + program], { encoding: 'utf8' });
 }
 
-const LOGGED = `log('a'); await new Promise((resolve) => destination.flush(resolve)); log('a', 1); log('new'); log('a', 2);`;
+const LOGGED = `log('a'); await new Promise((resolve) => destination.flush(resolve));
+  log('a', 1); log('new'); log('a', 2);`;
 const ENDINGS = {
   'an end by itself': ['', { 'logs.new': [line('new')], odd: [] }],
   'process.exit': ['process.exit(0)', { odd: [line('new')] }],

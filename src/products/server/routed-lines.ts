@@ -1,4 +1,4 @@
-/** `POST /v1/lines`: lines that choose their streams by a field. The body is read whole, so a refusal stores nothing. */
+/** `POST /v1/lines`: lines that choose their streams. The body is read whole, so that a refusal stores nothing. */
 import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
 import type { AppendLinesOptions, StreamOptions } from '../../index.ts';
 import { NEW_STREAMS_DEFAULT, STREAMS_MAX } from '../../limits/limits.ts';
