@@ -200,7 +200,7 @@ test('the files of a search are closed however it ends, and their failures have 
   };
   const started = async () => {
     const search = searchOf();
-    await search.next();
+    for (let count = 0; count < 10; count += 1) await search.next();
     assert.ok(files > 0);
     return search;
   };
