@@ -10,7 +10,7 @@ export interface SearchPosition {
   readonly offset: number;
 }
 
-/** @internal The iterator moves the position to each record that it returns, and the sweep moves it between records. */
+/** The iterator moves the position to each record that it returns, and the sweep moves it between records. */
 export class Progress {
   isComplete: boolean = false;
   scannedBytes: number = 0;

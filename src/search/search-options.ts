@@ -41,7 +41,7 @@ export interface SearchOptions extends FilterOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** @internal The checked options, with their defaults. */
+/** The checked options, with their defaults. */
 export interface Query {
   readonly prefix: string;
   /** It belongs to one search, which narrows its times. */
@@ -65,7 +65,7 @@ const NAMES: ReadonlySet<string> = new Set([
   'signal',
 ]);
 
-/** @internal Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. A time such as `'1h'` counts from this call. */
+/** Throws `ERR_MILLRACE_INVALID_ARGUMENT` naming the option. A time such as `'1h'` counts from this call. */
 export function queryOf(options: SearchOptions): Query {
   checkOptionNames(options, NAMES, 'store.search');
   const { prefix = '', after, signal } = options;

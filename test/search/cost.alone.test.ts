@@ -88,6 +88,21 @@ for (const isPacked of [false, true]) {
   });
 }
 
+test('a search for one string decodes hardly any packed chunk that lacks it', async (t) => {
+  const store = await storeOf(t);
+  const work = countWork(t);
+  const valueOf = (stream: number, index: number) =>
+    JSON.stringify({ id: `${stream}-${index}`, text: 'x'.repeat(900) });
+  await fill(store, 4, 2_000, (stream, index) => ({ timestamp: T0 + index, value: valueOf(stream, index) }));
+  await store.flush();
+  await store.compact({ force: true });
+  for (const options of [{}, { reverse: true, limit: 10 }]) {
+    const search = store.search({ ...options, where: { id: '2-1000' } });
+    const { records } = await workOf(work, async () => assert.deepEqual(await placesOf(search), ['s2:1000']));
+    assert.ok(records < 1_000, `${records} of 8,000 records`);
+  }
+});
+
 const SHAPES: Record<string, [streams: number, count: number, timeOf: (stream: number, index: number) => number]> = {
   '200 streams': [200, 50, (stream, index) => 200 * index + stream],
   'large runs that all span the whole time': [10, 1_000, (_, index) => index],
