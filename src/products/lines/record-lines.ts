@@ -1,7 +1,7 @@
 /** Batches of records as lines, a whole batch at a time: a write per record would cost more than reading it. */
 import { isUtf8 } from 'node:buffer';
 import { flat } from '../../base/write-text.ts';
-import type { FeedRecord, RecordBatch } from '../../index.ts';
+import type { FeedRecord, RecordBatch, SearchRecord } from '../../index.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { linesOf, writeLines } from '../../text/kernel-writer.ts';
 import { KIB } from '../../limits/limits.ts';
@@ -65,6 +65,12 @@ const GROUP_BYTES: number = 256 * KIB;
 /** As `jsonRecordOf`, with the position and the stream in front. */
 export function feedLineOf({ position, stream, offset, timestamp, key, value, headers }: FeedRecord): string {
   const place = `"position":${position},"stream":${JSON.stringify(stream)},"offset":${offset},"timestamp":${timestamp}`;
+  return `{${place},${jsonContentOf(key, value, headers)}}`;
+}
+
+/** As `jsonRecordOf`, with the stream in front. */
+export function searchLineOf({ stream, offset, timestamp, key, value, headers }: SearchRecord): string {
+  const place = `"stream":${JSON.stringify(stream)},"offset":${offset},"timestamp":${timestamp}`;
   return `{${place},${jsonContentOf(key, value, headers)}}`;
 }
 

@@ -25,6 +25,8 @@ export interface ServerContext {
   readonly feedReadings: FeedReadings;
   /** The turn of a write that must be the one to create its target. */
   readonly creations: Semaphore;
+  /** The turns of the pages of searches. */
+  readonly searches: Semaphore;
   /** Where all of them split lines, by turns: nobody keeps anything there while it waits. */
   readonly lineMemory: LineMemory;
   /** Aborted when the server is about to close. */

@@ -1,7 +1,7 @@
 /** Records as lines that hold the beginnings of keys and values, for people who look at a page and not at megabytes. */
 import { isUtf8 } from 'node:buffer';
 import { textBytes } from '../../base/write-text.ts';
-import type { RecordBatch } from '../../index.ts';
+import type { StreamRecord } from '../../index.ts';
 import { KIB } from '../../limits/limits.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import type { Exchange } from './exchange.ts';
@@ -13,14 +13,17 @@ export function previewOf(exchange: Exchange): number {
   return exchange.queryNumber('preview', 0, 0, PREVIEW_BYTES_MAX);
 }
 
-/** As `jsonLinesOf`, with `bytes` of each key, of each value and of the headers together, and with their lengths. */
-export function previewLinesOf(batch: RecordBatch, bytes: number): string {
+/**
+ * As `jsonLinesOf`, with `bytes` of each key, of each value and of the headers together, and with their lengths. A
+ * record of a search also names its stream.
+ */
+export function previewLinesOf(records: Iterable<StreamRecord & { readonly stream?: string }>, bytes: number): string {
   let lines = '';
-  for (const { offset, timestamp, key, value, headers } of batch) {
+  for (const { stream, offset, timestamp, key, value, headers } of records) {
     const [keyBytes, valueBytes] = [key?.length ?? 0, value?.length ?? 0];
     const shown = { key: contentOf(key, bytes), value: contentOf(value, bytes) };
     const rest = headers.length === 0 ? {} : headersOf(headers, bytes);
-    lines += `${JSON.stringify({ offset, timestamp, ...shown, keyBytes, valueBytes, ...rest })}\n`;
+    lines += `${JSON.stringify({ stream, offset, timestamp, ...shown, keyBytes, valueBytes, ...rest })}\n`;
   }
   return lines;
 }

@@ -27,6 +27,7 @@ import { getFeedOverview, getOverview, getStreamOverview } from './overview.ts';
 import { readOne, readRange } from './read.ts';
 import { appendRoutedLines } from './routed-lines.ts';
 import type { Route } from './router.ts';
+import { searchRecords } from './search.ts';
 import { getDisk, getHealth, getMetrics, getReadiness, getStats } from './status.ts';
 import { deleteStream, getStream, listStreams, patchStream, putStream, trimStream } from './streams.ts';
 
@@ -242,6 +243,17 @@ export const ROUTES: readonly Route[] = [
     parameters: { ...takes.STREAM_RANGE, ...takes.STREAM_FOLLOW, ...takes.PREVIEW, ...takes.STREAM_HISTORY },
     responses: { 200: messages.STREAM_EVENTS },
     problems: [409, 416, 429],
+  }),
+  route('searchRecords', 'GET', '/v1/search', searchRecords, {
+    summary: 'Search all streams of a prefix, and get a page of the matching records, one JSON object per line',
+    description:
+      'As `store.search`. The order is by timestamp, then stream name and offset. A page ends at `limit`, at about ' +
+      '8 MiB of lines, or after it has examined about 64 MiB, so it can be empty although more follow. The pages ' +
+      'have each record once that existed throughout. They have a record that is appended meanwhile if the search ' +
+      'has not passed its place yet.',
+    parameters: { ...takes.SEARCH, ...takes.PREVIEW },
+    responses: { 200: messages.SEARCH_RECORDS },
+    problems: [507],
   }),
   route('listAllConsumers', 'GET', '/v1/consumers', listAllConsumers, {
     summary: 'List the consumers of all streams and feeds that lag most, largest lag first',

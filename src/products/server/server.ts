@@ -38,6 +38,8 @@ const LINGER = 2_000;
 /** What one read of a socket gives. */
 const CHUNK_BYTES: number = 64 * KIB;
 const HEADER_BYTES_MAX: number = 16 * 1024;
+/** The searches that run at once. Each may hold a sixth of the memory budget, so the others wait. */
+const SEARCHES_MAX = 3;
 
 const findRoute: Router = routerOf(ROUTES);
 
@@ -111,6 +113,7 @@ export async function serve(store: Store, options: ServeOptions = {}): Promise<S
     publisherOrder: new PublisherOrder(),
     feedReadings: new FeedReadings(),
     creations: new Semaphore(1),
+    searches: new Semaphore(SEARCHES_MAX),
     lineMemory: lineMemory(1, CHUNK_BYTES),
     stopping: stopping.signal,
   };

@@ -165,6 +165,25 @@ export const FEED_RECORDS: Message = response(RECORDS, LINES_TYPE, ref('FeedReco
   ...FEED_TOKEN,
 });
 
+export const SEARCH_RECORDS: Message = {
+  description: 'The records, or with `count` their number.',
+  headers: mapped(
+    {
+      'Millrace-More': choice(['true', 'false'], '`true`: ask for the next page. `false`: the search is complete.'),
+      'Millrace-Next': string(
+        'If more follow: the percent-encoded parameters to set in the same query for the next page. They hold ' +
+          '`after`, and keep a duration in `since` or `until` at the time that it meant in the first page.',
+      ),
+      'Millrace-Reached': integer('If more follow: the timestamp up to which the search has looked.'),
+    },
+    fieldOf,
+  ),
+  content: {
+    [LINES_TYPE]: { schema: { allOf: [object({ stream: string() }), ref('Record')] } },
+    [JSON_TYPE]: { schema: object({ count: whole() }) },
+  },
+};
+
 export const STREAM_EVENTS: Message = response(
   'In unnamed events, `id` is `<offset>:<token>` and `data` is the record. `skipped`: records were removed before ' +
     'they could be sent. `problem`: the error that ended the response. `end`: `limit` was reached. Comments are ' +

@@ -148,7 +148,7 @@ export const ROUTED_LINES: Schemas = {
   dateOrder: APPEND['dateOrder'] as Schema,
 };
 
-const SELECTION: Schemas = {
+const FILTER: Schemas = {
   since: string(
     'Only records with this timestamp or a later one: milliseconds since the epoch or a date, with or without `@`, ' +
       'or a duration such as `1h` for the time so long before the request. With `since` or `until`, `limit` counts ' +
@@ -174,6 +174,10 @@ const SELECTION: Schemas = {
     'Only records whose value has this text, as it is stored or once its JSON escapes are decoded. Letter case ' +
       'counts. If it is repeated, the value must have each text. `limit` counts matches.',
   ),
+};
+
+const SELECTION: Schemas = {
+  ...FILTER,
   consumer: string(
     "Start after this consumer's stored offset, or at the oldest record if it has none. Cannot be combined with " +
       '`from`.',
@@ -200,6 +204,22 @@ export const STREAM_RANGE: Schemas = {
       'remaining record. With `reverse`, the default is `skip`.',
   },
   limit: LIMIT,
+};
+
+export const SEARCH: Schemas = {
+  prefix: string('Only streams whose names start with this text. It is not a pattern. Default all streams.'),
+  ...FILTER,
+  reverse: flag(false, 'Newest first.'),
+  limit: whole('Maximum number of records in this page. Default 1,000.'),
+  after: string(
+    '`timestamp:offset:stream`, of a record or from `Millrace-Next`: only records that follow this place, or with ' +
+      '`reverse` those that precede it.',
+  ),
+  count: flag(
+    false,
+    'Respond with the number of matches in place of the records. Add up the numbers of all pages. Cannot be ' +
+      'combined with `limit` or `preview`.',
+  ),
 };
 
 export const REVERSE: Schemas = {
