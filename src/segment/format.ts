@@ -135,9 +135,9 @@ export const INDEX_FIELD = {
 } as const;
 
 /**
- * A run up to this size stores a lateness of 0, which means unknown (see `delayOf`). A lateness lets a read with a
- * range of timestamps skip chunks, but reading all of such a run costs little more than reading the footer and one
- * chunk.
+ * A run whose stored bytes and user bytes are both at most this many stores a lateness of 0, which means unknown (see
+ * `delayOf`). A lateness lets a read with a range of timestamps skip chunks, and lets a search deliver records before
+ * it has decoded the whole run. But all of such a run costs little more than the footer and one chunk.
  */
 export const SMALL_RUN_BYTES: number = 256 * 1024;
 /** The highest lateness. Its `delayOf` is at least the distance between any two timestamps. */

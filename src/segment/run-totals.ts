@@ -91,7 +91,7 @@ export class RunTotals {
       byteLength,
       chunks: this.#chunks,
       relative: this.relative,
-      lateness: byteLength > SMALL_RUN_BYTES ? this.#lateness : 0,
+      lateness: Math.max(byteLength, this.#userBytes) > SMALL_RUN_BYTES ? this.#lateness : 0,
       firstChunk,
     };
   }
