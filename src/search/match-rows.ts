@@ -23,7 +23,7 @@ export function rowsOf(batch: RecordBatch, indexes: readonly number[], rank: num
     keyFieldBytes(frames.getUint32(position + BODY.keyWord, true));
   let end = indexes.length * (ROW_HEADER_BYTES + BODY.content);
   for (const index of indexes) end += contentBytesAt(positions[index] as number);
-  const rows = new Uint8Array(end);
+  const rows = Buffer.allocUnsafeSlow(end);
   const view = viewOf(rows);
   end = 0;
   for (const index of indexes) {
@@ -40,20 +40,28 @@ export function rowsOf(batch: RecordBatch, indexes: readonly number[], rank: num
   return rows;
 }
 
-/** The record's buffers are views of the row's memory. */
-export function recordOf({ view, memory, start, bodyAt, offset, timestamp }: Row, stream: string): SearchRecord {
+/** The record gets a copy of the row's content, because the sorter frees the memory of its rows. */
+export function recordOf({ rows, view, bodyAt, bodyEnd, offset, timestamp }: Row, stream: string): SearchRecord {
   const valueBytes = view.getInt32(bodyAt + BODY.valueBytes, true);
   const keyWord = view.getUint32(bodyAt + BODY.keyWord, true);
-  const content = bodyAt + BODY.content;
+  const content = Buffer.allocUnsafe(bodyEnd - bodyAt - BODY.content);
+  copyRange(rows, bodyAt + BODY.content, bodyEnd, content, 0);
   const hasHeaders = headerCount(keyWord) > 0;
-  const keyBytes = hasHeaders ? innerKeyBytes(view, content) : keyWord === ABSENT ? -1 : keyWord;
+  const keyAt = hasHeaders ? KEY_PREFIX_BYTES : 0;
+  const keyBytes = hasHeaders ? innerKeyBytes(view, bodyAt + BODY.content) : keyWord === ABSENT ? -1 : keyWord;
   return {
     stream,
     offset,
     timestamp,
-    key: keyBytes < 0 ? null : bufferOver(memory, start + content + (hasHeaders ? KEY_PREFIX_BYTES : 0), keyBytes),
-    value: valueBytes < 0 ? null : bufferOver(memory, start + content + keyFieldBytes(keyWord), valueBytes),
-    headers: hasHeaders ? readHeaders(view, content, keyWord) : NO_HEADERS,
+    key: partOf(content, keyAt, keyBytes),
+    value: partOf(content, keyFieldBytes(keyWord), valueBytes),
+    headers: hasHeaders ? readHeaders(viewOf(content), 0, keyWord) : NO_HEADERS,
     epoch: view.getUint32(bodyAt + BODY.epoch, true),
   };
+}
+
+/** A `length` of -1 stands for an absent key or value. */
+function partOf(content: Buffer<ArrayBuffer>, at: number, length: number): Buffer<ArrayBuffer> | null {
+  if (length < 0) return null;
+  return length === content.length ? content : bufferOver(content.buffer, content.byteOffset + at, length);
 }

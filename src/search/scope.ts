@@ -20,7 +20,7 @@ export class Scope {
   readonly progress: Progress;
   /** Returns a negative number if `left` comes first in the search's order. */
   readonly compare: (left: Place, right: Place) => number;
-  readonly #signal: AbortSignal | undefined;
+  readonly signal: AbortSignal | undefined;
   readonly #halt: Halt;
 
   constructor(context: StreamContext, query: Query, progress: Progress, halt: Halt) {
@@ -29,7 +29,7 @@ export class Scope {
     this.reverse = query.reverse;
     this.progress = progress;
     this.compare = query.reverse ? descending : ascending;
-    this.#signal = query.signal;
+    this.signal = query.signal;
     this.#halt = halt;
   }
 
@@ -56,7 +56,7 @@ export class Scope {
    */
   async pause(bytes: number): Promise<void> {
     await this.context.loopShare.pause(bytes);
-    checkReadable(this.context, this.#signal, this.#halt);
+    checkReadable(this.context, this.signal, this.#halt);
   }
 }
 

@@ -11,7 +11,9 @@ import { freeBytes } from '../base/node-file-system.ts';
 import { isSystemError } from '../base/system-error.ts';
 import { xxh64 } from '../codec/checksum.ts';
 import { isMillraceError, MillraceError } from '../errors/millrace-error.ts';
+import { readAborted } from '../read/cursor.ts';
 import { SpillFile } from '../read/spill-file.ts';
+import type { Scope } from './scope.ts';
 
 /** The byte positions of the fields in a part's header. */
 const HEADER = { length: 0, checksum: 4, end: 12 } as const;
@@ -24,14 +26,21 @@ export class SequenceFiles {
   readonly #place: SpillPlace;
   readonly #clock: Clock;
   readonly #open = new Set<SequenceFile>();
-  readonly #forgetClosing: () => void;
+  /** Each removes a listener from a signal. */
+  readonly #forget: (() => void)[];
 
-  /** The files are also closed when `closing` fires, and when `owner` is garbage-collected. */
-  constructor(place: SpillPlace, clock: Clock, closing: AbortSignal, owner: object) {
+  /**
+   * The files are also closed when the search is aborted, when its store closes, and when `scope` is garbage-collected.
+   * So nothing here may keep `scope`.
+   */
+  constructor(place: SpillPlace, scope: Scope) {
+    const { context, signal } = scope;
+    const { clock, closing } = context;
     this.#place = place;
     this.#clock = clock;
-    this.#forgetClosing = onAbort(closing, () => this.close(closing.reason));
-    abandoned.register(owner, this, this);
+    this.#forget = [onAbort(closing, () => this.close(closing.reason))];
+    if (signal !== undefined) this.#forget.push(onAbort(signal, () => this.close(readAborted(signal))));
+    abandoned.register(scope, this, this);
   }
 
   /** Refuses a file that would take over half of the free space, which the store's appends may need. */
@@ -44,7 +53,7 @@ export class SequenceFiles {
   }
 
   close(reason?: unknown): void {
-    this.#forgetClosing();
+    for (const forget of this.#forget) forget();
     abandoned.unregister(this);
     for (const file of this.#open) file.close(reason);
   }

@@ -6,8 +6,8 @@
  * one sequence of level 1 in a file. `FAN_IN` sequences of a level are merged into one of the next. So few files are
  * open, and a row is written once for each level.
  */
-import { markAsUntransferable } from 'node:worker_threads';
 import { copyRange, viewOf } from '../base/bytes.ts';
+import { releaseIfWorthIt } from '../base/release-memory.ts';
 import { KIB } from '../limits/limits.ts';
 import { Heap } from './heap.ts';
 import type { Place, Scope } from './scope.ts';
@@ -24,13 +24,12 @@ const SEQUENCE_BYTES = 512;
 /** Moving a row takes as long as reading this many bytes, beside those of the row. */
 export const ROW_COST = 256;
 
-/** The first row of a sorter. The object changes with `removeFirst`, but the row's bytes stay valid. */
+/** The first row of a sorter. It is valid, and so are its bytes, only until `removeFirst`. */
 export interface Row extends Place {
-  /** Covers the rows around this one too. It begins at `start` of `memory`. */
+  /** Both cover the rows around this one too. */
+  readonly rows: Uint8Array;
   readonly view: DataView;
-  readonly memory: ArrayBufferLike;
-  readonly start: number;
-  /** The positions in `view` at which the body begins and ends. */
+  /** The positions in `rows` at which the body begins and ends. */
   readonly bodyAt: number;
   readonly bodyEnd: number;
 }
@@ -61,8 +60,6 @@ class Sequence implements Row {
   /** The rows that are in memory: all of them, or one part of the file. */
   rows!: Uint8Array;
   view!: DataView;
-  memory!: ArrayBufferLike;
-  start = 0;
   readonly level: number;
   readonly file: SequenceFile | undefined;
 
@@ -75,11 +72,7 @@ class Sequence implements Row {
   begin(rows: Uint8Array): void {
     this.rows = rows;
     this.view = viewOf(rows);
-    this.memory = rows.buffer;
-    this.start = rows.byteOffset;
     this.bodyEnd = 0;
-    // Callers get views of this memory. One who moved it to another thread would empty the rows that still wait.
-    markAsUntransferable(this.memory);
     this.advance();
   }
 
@@ -152,6 +145,8 @@ export class Sorter {
     } else if (sequence.file === undefined) {
       sequences.removeFirst();
       this.#heldBytes -= SEQUENCE_BYTES + sequence.rows.length;
+      // Rows that have waited are in V8's old generation, where their garbage would cause full collections.
+      releaseIfWorthIt(sequence.rows);
     } else {
       return sequence.file.readPart().then((rows) => {
         sequences.removeFirst();

@@ -2,7 +2,6 @@
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { MillraceError } from '../errors/millrace-error.ts';
 import { NOTHING_STORED } from '../read/cursor.ts';
-import type { Removals } from '../read/removals.ts';
 import type { TimeRange } from '../record/frame-times.ts';
 import type { Place, Scope } from './scope.ts';
 
@@ -10,8 +9,6 @@ import type { Place, Scope } from './scope.ts';
 export const QUESTIONS_MAX = 512;
 /** Looking up a stream or a run takes as long as reading this many bytes. */
 const LOOKUP_COST = 512;
-/** Another process may have removed records unannounced. A search asks again after this many polls, about a second. */
-const OUTDATED_POLLS = 10;
 
 export interface SearchedStream {
   readonly streamId: number;
@@ -87,7 +84,7 @@ export function isUnflushed({ context }: Scope, { stream, from }: Offsets): bool
 export async function lookUp(scope: Scope, ranges: readonly Offsets[], maxRuns: number): Promise<FoundRun[][]> {
   const { coordinator, removals, tail, shared } = scope.context;
   const trims = removals.trims.now();
-  const polls = pollsOf(removals);
+  const polls = removals.count - removals.own;
   const truncations = removals.truncations.now();
   // A flush may empty the memtable after the coordinator has answered, and then neither would show those records.
   const inMemory = ranges.map(({ stream }) => tail.durableNextOffset(stream.streamId, NOTHING_STORED));
@@ -112,16 +109,6 @@ export async function lookUp(scope: Scope, ranges: readonly Offsets[], maxRuns: 
   });
   await scope.scanned(LOOKUP_COST * found.reduce((sum, runs) => sum + 1 + runs.length, 0));
   return found;
-}
-
-/** Whether the stream's log start must be looked up again before a record of the stream is delivered. */
-export function isOutdated({ context: { removals } }: Scope, stream: SearchedStream): boolean {
-  if (pollsOf(removals) - stream.pollsSeen >= OUTDATED_POLLS) return true;
-  return removals.trims.hasChangedSince(stream.streamId, stream.trimsSeen);
-}
-
-function pollsOf({ count, own }: Removals): number {
-  return count - own;
 }
 
 function behind(): MillraceError {

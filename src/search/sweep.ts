@@ -13,8 +13,9 @@ import type { Query, SearchRecord } from './search-options.ts';
 import { SequenceFiles } from './sequence-files.ts';
 import { type Row, ROW_COST, Sorter } from './sorter.ts';
 import { StretchQueue } from './stretch-queue.ts';
-import { isOutdated, lookUp, QUESTIONS_MAX, type SearchedStream, type Stretch } from './stretch.ts';
+import { QUESTIONS_MAX, type SearchedStream, type Stretch } from './stretch.ts';
 import { survey } from './survey.ts';
+import { Survivors } from './survivors.ts';
 import { visit, type Visitor } from './visit.ts';
 
 /** The memory for the matches that wait. Under a memory budget it is at most an eighth of that. */
@@ -79,7 +80,7 @@ export async function* sweep(
   const { since, until } = filter;
   const scope = new Scope(context, query, progress, halt);
   await scope.pause(VISIT_COST);
-  const files = new SequenceFiles(source.spillPlace, context.clock, context.closing, scope);
+  const files = new SequenceFiles(source.spillPlace, scope);
   const heldBytes = Math.min(HELD_BYTES_MAX, source.budgetBytes / 8);
   try {
     let cutoff = mode === 'ordered' && limit <= CUTOFF_RECORDS_MAX ? new Cutoff(scope, limit) : undefined;
@@ -135,11 +136,10 @@ class Sweep implements Visitor {
   readonly #streams: SearchedStream[] = [];
   readonly #queue: StretchQueue;
   readonly #matches: Sorter;
+  readonly #survivors: Survivors;
   readonly #lostObjects: LostObjects;
   /** The buffers of each of the visits that run at once. */
   readonly #memories: BatchMemory[] = [];
-  /** The moment at which the sweep began, in the count of `Removals.truncations`. */
-  readonly #truncations: number;
   #visits = 0;
   /** In the mode `count`, the matches that are not delivered yet. */
   #counted = 0;
@@ -153,7 +153,10 @@ class Sweep implements Visitor {
     this.#queue = new StretchQueue(scope, this.#streams, new Sorter(scope, files, heldBytes / 4));
     this.#matches = new Sorter(scope, files, heldBytes);
     this.#lostObjects = new LostObjects(scope.context.coordinator);
-    this.#truncations = scope.context.removals.truncations.now();
+    this.#survivors = new Survivors(scope, () => {
+      const leading = [...this.#matches.leading(QUESTIONS_MAX), ...this.#queue.leading(QUESTIONS_MAX)];
+      return leading.map(({ rank }) => this.#streams[rank] as SearchedStream);
+    });
   }
 
   /** The matches of one visit of each stream then fit in memory with room to spare. */
@@ -178,8 +181,8 @@ class Sweep implements Visitor {
       if (this.#mode === 'ordered') this.#moveBefore(next);
       if (progress.hasMoved) repeatedBytes = Math.min(repeatedBytes, progress.scannedBytes);
       if (progress.scannedBytes >= Math.max(maxScanBytes, 2 * repeatedBytes)) return false;
-      await this.#visitFirst();
       await this.#matches.spillIfFull();
+      await this.#visitFirst();
       if (this.#counted > 0) yield new Matches([], this.#counted);
       this.#counted = 0;
     }
@@ -232,7 +235,7 @@ class Sweep implements Visitor {
     return next === undefined || this.#mode !== 'ordered' || this.#scope.compare(row, next) < 0;
   }
 
-  /** Takes the next matches that are due. They may have waited long, so it leaves out those removed meanwhile. */
+  /** Takes the next matches that are due, and returns those that still exist. */
   async #takeDue(next: Stretch | undefined): Promise<SearchRecord[]> {
     const scope = this.#scope;
     const records: SearchRecord[] = [];
@@ -248,25 +251,7 @@ class Sweep implements Visitor {
       if (records.length === DELIVERED_RECORDS_MAX || bytes >= DELIVERED_BYTES_MAX) break;
     }
     await scope.pause(bytes + records.length * ROW_COST);
-    if (streams.some((stream) => isOutdated(scope, stream))) await this.#findLogStarts(streams);
-    return records.filter((record, at) => this.#exists(record, streams[at] as SearchedStream));
-  }
-
-  /** It also asks about the streams whose turn comes soon, since each might otherwise take a request of its own. */
-  async #findLogStarts(due: readonly SearchedStream[]): Promise<void> {
-    const leading = [...this.#matches.leading(QUESTIONS_MAX), ...this.#queue.leading(QUESTIONS_MAX)];
-    const streams = new Set([...due, ...leading.map(({ rank }) => this.#streams[rank] as SearchedStream)]);
-    const outdated = [...streams].filter((stream) => isOutdated(this.#scope, stream));
-    const ranges = outdated.map((stream) => ({ stream, from: 0, to: Infinity }));
-    await lookUp(this.#scope, ranges, 1);
-  }
-
-  #exists({ offset, epoch }: SearchRecord, { streamId, logStart }: SearchedStream): boolean {
-    const { removals, tail, watcher } = this.#scope.context;
-    if (offset < logStart) return false;
-    // A read-only store may take a truncation for a deeper one than it was, and would then drop records that exist.
-    if (watcher !== undefined || !removals.truncations.hasChangedSince(streamId, this.#truncations)) return true;
-    return offset < tail.unflushed.voidFrom(streamId, epoch);
+    return this.#survivors.among(records, streams);
   }
 
   #moveBefore({ timestamp, stream, offset }: Stretch): void {

@@ -8,7 +8,7 @@ import type { StreamContext } from './context.ts';
 /** `again` repeats the whole lookup. */
 export async function lookUpRecord(
   context: StreamContext,
-  { streamId, name }: StreamDescription,
+  { streamId, name }: Pick<StreamDescription, 'streamId' | 'name'>,
   offset: number,
   again: () => Promise<StreamRecord | undefined>,
 ): Promise<StreamRecord | undefined> {

@@ -1,5 +1,6 @@
 /** What a search costs: the chunks that it decodes, the bytes that it reads, its memory, its files and its stalls. */
 import assert from 'node:assert/strict';
+import { getEventListeners } from 'node:events';
 import { test, type TestContext } from 'node:test';
 import type { FileHandle } from '../../src/base/file-system.ts';
 import { NodeFileSystem } from '../../src/base/node-file-system.ts';
@@ -8,6 +9,7 @@ import type { Store } from '../../src/index.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import type { SearchPosition } from '../../src/search/position.ts';
 import type { SearchOptions } from '../../src/search/search-options.ts';
+import { Sorter } from '../../src/search/sorter.ts';
 import { until } from '../support/child-processes.ts';
 import { collectGarbage, usedBytes } from '../support/garbage.ts';
 import { shortOrLong } from '../support/length.ts';
@@ -87,6 +89,32 @@ for (const isPacked of [false, true]) {
     }
   });
 }
+
+test('the first records come after a small part of each run, also if it is small once it is packed', async (t) => {
+  const store = await storeOf(t);
+  const work = countWork(t);
+  await fill(store, 3, 4_000, (_, index) => ({ timestamp: T0 + index, value: 'x'.repeat(1_000) }));
+  await store.flush();
+  await store.compact({ force: true });
+  assert.ok((await storedBytes(store)) < 256 * KIB);
+  await using search = store.search();
+  const { records } = await workOf(work, () => Promise.all(Array.from({ length: 30 }, () => search.next())));
+  assert.ok(records < 3_000, `${records} of 12,000 records`);
+});
+
+test('the memory of waiting matches is freed without the garbage collector, and records stay whole', async (t) => {
+  const store = await storeOf(t);
+  await fill(store, 4, 1_000, (stream, index) => ({ timestamp: T0 + index, value: `${stream}:${index}`.padEnd(500) }));
+  await store.flush();
+  const { mock } = t.mock.method(Sorter.prototype, 'add');
+  const records = await Array.fromAsync(store.search());
+  assert.deepEqual(
+    records.map(({ value }) => `s${String(value).trim()}`),
+    records.map(placeOf),
+  );
+  const keptBytes = mock.calls.reduce((sum, call) => sum + call.arguments[0].length, 0);
+  assert.ok(records.length === 4_000 && keptBytes < 100 * KIB, `${keptBytes} bytes`);
+});
 
 test('a search for one string decodes hardly any packed chunk that lacks it', async (t) => {
   const store = await storeOf(t);
@@ -196,7 +224,7 @@ test('memory takes little for each stream, and does not grow with the records th
 
 test('the files of a search are closed however it ends, and their failures have codes', async (t) => {
   const store = await storeOf(t);
-  await fill(store, 1, 8_000, () => ({ timestamp: T0 + random.below(1e6), value: text(1_000) }));
+  await fill(store, 1, 8_000, () => ({ timestamp: T0 + random.below(1e6), value: `"${text(1_000)}"` }));
   await store.flush();
   const stream = await store.stream('s0');
   let files = 0;
@@ -213,8 +241,8 @@ test('the files of a search are closed however it ends, and their failures have 
     const spillPlace = { fileSystem, random, directory: store.directory! };
     return searchWith(stream, { budgetBytes: 16 * MIB, spillPlace }, options);
   };
-  const started = async () => {
-    const search = searchOf();
+  const started = async (options?: SearchOptions) => {
+    const search = searchOf(undefined, options);
     for (let count = 0; count < 10; count += 1) await search.next();
     assert.ok(files > 0);
     return search;
@@ -224,8 +252,17 @@ test('the files of a search are closed however it ends, and their failures have 
   await closed();
   await (await started()).return(undefined);
   await closed();
+  const controller = new AbortController();
+  const { signal } = controller;
   await started();
-  await until('the files of a dropped search to close', async () => (collectGarbage(), files === 0));
+  await started({ signal });
+  await searchOf().json({ onInvalid: 'skip' }).next();
+  await until('the files of dropped searches to close', async () => (collectGarbage(), files === 0));
+  assert.deepEqual(getEventListeners(signal, 'abort'), []);
+  const aborted = await started({ signal });
+  controller.abort();
+  await closed();
+  await assert.rejects(placesOf(aborted), coded('ERR_MILLRACE_ABORTED'));
   const failing = (...given: Parameters<typeof searchOf>) => placesOf(searchOf(...given));
   const full = Object.assign(new Error('no space'), { code: 'ENOSPC' });
   const refuse = (file: { write: unknown }) => (file.write = () => Promise.reject(full));

@@ -193,24 +193,40 @@ async function checkAtRest(world: World, records: readonly SearchRecord[]): Prom
   return expected.length;
 }
 
+/** Each page is a search of its own, which may see what has changed since the previous one. */
+async function* inPages(store: Store, options: SearchOptions): AsyncGenerator<SearchRecord> {
+  for (let { after } = options, isComplete = false; !isComplete;) {
+    const search = store.search({ ...options, after });
+    yield* search;
+    isComplete = search.isComplete;
+    after = search.position;
+  }
+}
+
 async function checkDuringChanges(world: World, before: readonly SearchRecord[]): Promise<void> {
-  const options = { ...world.query(before), since: T0 - 100, key: undefined };
+  const way = world.pick([{}, {}, { limit: undefined, ordered: false }, { limit: undefined, maxScanBytes: 0 }]);
+  const options: SearchOptions = { ...world.query(before), since: T0 - 100, key: undefined, ...way };
   const message = JSON.stringify(options);
   const wanted = matching(before, options);
   const every = Math.ceil(Math.min(wanted.length, options.limit ?? Infinity) / 3);
-  const search = searchWith(await world.anchor(), { budgetBytes: world.pick([Infinity, 256 * KIB]) }, options);
+  const search =
+    options.maxScanBytes === undefined
+      ? searchWith(await world.anchor(), { budgetBytes: world.pick([Infinity, 256 * KIB]) }, options)
+      : inPages(world.reader, { ...options, limit: 1 + (wanted.length >> 2) });
+  const { coordinator } = (await world.anchor()).readParts().context;
+  const change = () => world.change().then(() => coordinator.refresh());
   const found: SearchRecord[] = [];
   // This change runs beside the search. The later ones come between two of its records.
-  let changing = world.change();
+  let changing = change();
   for await (const record of search) {
-    if (found.push(record) % every === 1) await (changing = changing.then(() => world.change()));
+    if (found.push(record) % every === 1 && found.length <= wanted.length) await (changing = changing.then(change));
   }
   await changing;
   const remaining = new Set((await world.snapshot()).map(idOf));
   const sign = options.reverse ? -1 : 1;
   for (const [at, record] of found.entries()) {
     assert.deepEqual({ timestamp: record.timestamp, value: String(record.value) }, world.appended.get(idOf(record)));
-    assert.ok(at === 0 || sign * byPosition(found[at - 1]!, record) < 0, message);
+    assert.ok(at === 0 || options.ordered === false || sign * byPosition(found[at - 1]!, record) < 0, message);
   }
   assert.equal(matching(found, options).length, found.length, message);
   const ids = new Set(found.map(idOf));

@@ -178,6 +178,33 @@ test('records that are removed while they wait are left out, and others fill the
   assert.deepEqual(found, [all[0]!, ...all.filter(remain)].slice(0, 1_000).map(placeOf));
 });
 
+for (const isFlushed of [false, true]) {
+  test(`a read-only store leaves out what ${isFlushed ? 'flushed ' : ''}truncations remove, and no more`, async (t) => {
+    const folder = new StoreFolder(t);
+    const writer = await folder.open({ wal: WAL });
+    const all = await fill(writer, 3, 1_000, inTurn);
+    await writer.flush();
+    const reader = await folder.open({ readOnly: true });
+    const { coordinator } = (await reader.stream('s0')).readParts().context;
+    const search = reader.search();
+    const found = [placeOf((await search.next()).value!)];
+    const truncate = async (name: string, after: number) => {
+      const stream = await writer.stream(name);
+      await stream.truncate({ after });
+      await stream.appendMany(Array(100).fill({ value: 'new', timestamp: T0 }));
+      if (isFlushed) await writer.flush();
+      await coordinator.refresh();
+    };
+    await truncate('s1', 699);
+    while (found.length < 900) found.push(placeOf((await search.next()).value!));
+    await truncate('s1', 599);
+    await truncate('s2', 949);
+    found.push(...(await placesOf(search)));
+    const ends: Record<string, number> = { s0: 1_000, s1: 600, s2: 950 };
+    assert.deepEqual(found, all.filter(({ stream, offset }) => offset < ends[stream]!).map(placeOf));
+  });
+}
+
 test('a search goes on when a merge deletes the objects that it has looked up, and fails if one is lost', async (t) => {
   const folder = new StoreFolder(t);
   let isLost = false;
