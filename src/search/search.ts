@@ -78,6 +78,8 @@ export interface Search extends AsyncGenerator<SearchRecord, undefined> {
    * where it is.
    */
   count(): Promise<number>;
+  /** @internal The records in the small groups in which they become due. No group is empty. */
+  groups(): AsyncGenerator<SearchRecord[], undefined>;
 }
 
 /** @internal What a store lends its searches. */
@@ -132,6 +134,14 @@ export class SearchIterator extends Reading<SearchRecord> implements Search {
       while ((await this.next()).done !== true) count += 1;
     }
     return count;
+  }
+
+  async *groups(): AsyncGenerator<SearchRecord[], undefined> {
+    for await (const matches of this.#start(this.#query.limit)) {
+      const records = Array.from({ length: matches.length }, (_, index) => matches.record(index));
+      this.#passed(records.at(-1));
+      yield records;
+    }
   }
 
   pull(): Soon<SearchRecord | undefined> {

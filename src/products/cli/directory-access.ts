@@ -7,25 +7,30 @@ import { objectsGiven, openShared } from '../command/open-place.ts';
 import { asUsage } from '../command/usage.ts';
 import type {
   Feed,
+  FeedBatch,
   ListStreamsOptions,
   OpenOptions,
   RecordBatch,
+  SearchRecord,
   Store,
   Stream,
   StreamInfo,
   StreamOptions,
+  StreamRecord,
 } from '../../index.ts';
 import { changeOffsets, streamPages, unlessGone } from '../../internal.ts';
 import { commitBatchBody } from '../lines/batch-body.ts';
-import { feedLinesOf, groupsOf, jsonLinesOf, valueLinesOf } from '../lines/record-lines.ts';
+import { feedLinesOf, groupsOf, jsonLinesOf, searchLineOf, valueLinesOf } from '../lines/record-lines.ts';
 import { ByteCollector } from '../lines/byte-collector.ts';
 import { noteFailures } from './failure-notes.ts';
 import { note } from './output.ts';
 import type {
   FeedAccess,
   FeedLinesRequest,
+  FoundLines,
   LinesRequest,
   RecordRange,
+  SearchRequest,
   StoreAccess,
   StoreOptions,
   StreamAccess,
@@ -70,6 +75,8 @@ export function storeAccessOf(store: Store): StoreAccess {
       return accessOf(store, await store.stream(name, { ...others, ifNew }));
     },
     list: (options) => list(store, options),
+    search: (request) => search(store, request),
+    countMatches: ({ json: _json, ...options }) => store.search(options).count(),
     feeds: () => store.feeds(),
     feed: async (name) => feedAccessOf(await store.feed(name)),
     declareFeed: async (name, prefix) => feedAccessOf(await store.feed(name, { prefix })),
@@ -106,6 +113,10 @@ function accessOf(store: Store, stream: Stream): StreamAccess {
     changeOffsets: (changes) => changeOffsets(stream, changes),
     read: (range) => stream.read(range),
     lines: (request) => lines(stream, request),
+    async *places(request) {
+      for await (const batch of batches(stream, request))
+        yield Array.from({ length: batch.length }, (_, index) => batch.offset(index));
+    },
     pages: (range) => pages(stream, range),
   };
 }
@@ -133,11 +144,26 @@ async function* pages(stream: Stream, range: RecordRange): AsyncGenerator<Record
   }
 }
 
-async function* lines(stream: Stream, { json, followUntil, ...range }: LinesRequest): AsyncGenerator<Buffer> {
+function batches(stream: Stream, { json: _json, followUntil, ...range }: LinesRequest): AsyncIterable<RecordBatch> {
+  return stream.readBatches({ ...range, ...(followUntil && { follow: true, signal: followUntil }), reuse: true });
+}
+
+async function* lines(stream: Stream, request: LinesRequest): AsyncGenerator<Buffer> {
   const memory = new ByteCollector();
-  const following = followUntil && { follow: true, signal: followUntil };
-  for await (const batch of stream.readBatches({ ...range, ...following, reuse: true }))
-    yield json ? jsonLinesOf(batch, memory) : valueLinesOf(batch);
+  for await (const batch of batches(stream, request))
+    yield request.json ? jsonLinesOf(batch, memory) : valueLinesOf(batch);
+}
+
+async function* search(store: Store, { json = false, ...options }: SearchRequest): AsyncGenerator<FoundLines> {
+  for await (const group of store.search(options).groups()) {
+    const text = json ? `${group.map(searchLineOf).join('\n')}\n` : valuesOf(group);
+    yield { text, last: group.at(-1) as SearchRecord };
+  }
+}
+
+/** As `valueLinesOf`. */
+function valuesOf(records: readonly StreamRecord[]): Buffer {
+  return Buffer.concat(records.flatMap(({ value }) => (value === null ? [NEWLINE] : [value, NEWLINE])));
 }
 
 function feedAccessOf(feed: Feed): FeedAccess {
@@ -146,19 +172,22 @@ function feedAccessOf(feed: Feed): FeedAccess {
     info: () => feed.info(),
     offsets: () => feed.offsets(),
     changeOffsets: (changes) => changeOffsets(feed, changes),
-    lines: (request) => feedLines(feed, request),
+    async *lines(request) {
+      for await (const group of groupsOf(feedBatches(feed, request)))
+        yield request.json ? feedLinesOf(group) : valuesOf(group);
+    },
+    async *places(request) {
+      for await (const batch of feedBatches(feed, request)) yield Array.from(batch, ({ position }) => position);
+    },
   };
 }
 
-async function* feedLines(
+async function* feedBatches(
   feed: Feed,
-  { json, followUntil, ...range }: FeedLinesRequest,
-): AsyncGenerator<string | Buffer> {
+  { json: _json, followUntil, ...range }: FeedLinesRequest,
+): AsyncGenerator<FeedBatch> {
   const following = followUntil && { follow: true, signal: followUntil };
   // Without an end, a reader that is slower than the writers would never finish.
   const ending = following ?? { to: Math.min(range.to ?? Infinity, (await feed.info()).nextPosition) };
-  for await (const group of groupsOf(feed.readBatches({ ...range, ...ending }))) {
-    if (json) yield feedLinesOf(group);
-    else yield Buffer.concat(group.flatMap(({ value }) => (value === null ? [NEWLINE] : [value, NEWLINE])));
-  }
+  yield* feed.readBatches({ ...range, ...ending });
 }

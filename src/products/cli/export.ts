@@ -16,7 +16,6 @@ import { accessStore, storeCommand, type StoreLocation } from './store-command.t
 import { type FilterFlags, filterOptionsOf, withFilterOptions } from './filter-options.ts';
 
 interface ExportOptions extends StoreOptions, FilterFlags {
-  readonly prefix?: string;
   readonly format?: 'ndjson' | 'parquet';
   readonly output?: string;
 }
@@ -64,7 +63,6 @@ function selectionOf(stream: string | undefined, options: ExportOptions): Select
   if (name === undefined || (stream !== undefined && prefix !== undefined)) {
     throw usageError('specify either a stream or --prefix');
   }
-  if (prefix?.endsWith('*') === true) throw usageError('--prefix is not a pattern: leave out the * at its end');
   const range = { from: from?.from ?? 'first', ...(to && { to: to.to }), ...filterOptionsOf(options) };
   return { name, isPrefix: stream === undefined, range };
 }

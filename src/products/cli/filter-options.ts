@@ -1,15 +1,16 @@
 /** The options `--since`, `--until`, `--key`, `--where` and `--contains`, within `--from` and `--to`. */
 import type { Where } from '../../index.ts';
-import type { FilterOptions } from '../../internal.ts';
 import { testsOf } from '../../text/conditions.ts';
 import { readWhere } from '../../text/where-text.ts';
 import { exactTime } from '../../units/seconds.ts';
 import { areSwapped, type End, type Place, readBound, type Time } from '../../units/place.ts';
 import { usageError } from '../command/usage.ts';
 import { checked } from './arguments.ts';
+import type { Filter } from './store-access.ts';
 import type { Subcommand } from './subcommand.ts';
 
 export interface FilterFlags {
+  readonly prefix?: string;
   readonly from?: Place;
   readonly to?: End;
   readonly reverse?: true;
@@ -21,7 +22,7 @@ export interface FilterFlags {
   readonly contains?: readonly string[];
 }
 
-/** The command adds `--from` and `--to` itself. */
+/** The command adds `--prefix`, `--from` and `--to` itself. */
 export function withFilterOptions(command: Subcommand): Subcommand {
   const parseBound = (text: string): Time => checked(() => readBound(text));
   return command
@@ -59,14 +60,15 @@ function addText(text: string, before: readonly string[] = []): string[] {
 }
 
 /** Equal bounds are an empty range. */
-function checkRange({ from, to, since, until, reverse }: FilterFlags): void {
+function checkRange({ prefix, from, to, since, until, reverse }: FilterFlags): void {
+  if (prefix?.endsWith('*') === true) throw usageError('--prefix is not a pattern: leave out the * at its end');
   if (areSwapped(since, until)) throw usageError('--since must not be after --until: swap them');
   if (reverse !== true && typeof from?.from === 'number' && to !== undefined && from.from > to.to) {
     throw usageError('--from must not be after --to: swap them, or add --reverse');
   }
 }
 
-export function filterOptionsOf(flags: FilterFlags): FilterOptions & Pick<FilterFlags, 'key'> {
+export function filterOptionsOf(flags: FilterFlags): Filter {
   const { since, until, key, where, contains } = flags;
   return {
     ...(since && { since: exactTime(Math.min(since.timestamp, until?.timestamp ?? Infinity)) }),

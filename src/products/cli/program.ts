@@ -24,10 +24,10 @@ compact --pause and --resume, gc --dry-run and serve --read-only do not. The
 other commands work while another process has the store open, and after a crash.
 They see every acknowledged record, also those only in the write-ahead log.
 
-ingest, batch, read, export, ls, info, offsets, feeds, configure, trim, delete
-and load also take the URL of a server in place of the directory, with the token
-in MILLRACE_TOKEN. They then work beside the writer, and see every durable
-record at once.
+ingest, batch, read, tail, export, ls, info, offsets, feeds, configure, trim,
+delete and load also take the URL of a server in place of the directory, with
+the token in MILLRACE_TOKEN. They then work beside the writer, and see every
+durable record at once.
 
 Those commands, serve, verify, compact, gc, objects and take-over also work
 on a store that processes share through PostgreSQL: replace the directory with
@@ -45,6 +45,7 @@ const COMMANDS: Readonly<Record<string, (program: Command) => Promise<Command>>>
   ingest: async () => (await import('./ingest.ts')).ingestCommand(),
   batch: async () => (await import('./batch.ts')).batchCommand(),
   read: async () => (await import('./read.ts')).readCommand(),
+  tail: async () => (await import('./tail.ts')).tailCommand(),
   export: async () => (await import('./export.ts')).exportCommand(),
   ls: async () => (await import('./ls.ts')).lsCommand(),
   info: async () => (await import('./info.ts')).infoCommand(),

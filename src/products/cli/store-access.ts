@@ -7,9 +7,12 @@ import type {
   DiskUsage,
   Feed,
   FeedDescription,
+  FeedInfo,
   ListStreamsOptions,
   ReadFrom,
   RecordBatch,
+  SearchOptions,
+  SearchPosition,
   Store,
   Stream,
   StreamInfo,
@@ -44,7 +47,11 @@ export interface StoreAccess extends AsyncDisposable {
   /** Pages of streams, in the order of their names. */
   list(options: ListStreamsOptions): AsyncIterable<readonly StreamInfo[]>;
   deleteStream(name: string): Promise<boolean>;
-  feeds(): Promise<FeedDescription[]>;
+  /** The matches as `read` prints them, as soon as they are found. */
+  search(request: SearchRequest): AsyncIterable<FoundLines>;
+  /** It may stop counting at the limit. */
+  countMatches(request: SearchRequest): Promise<number>;
+  feeds(signal?: AbortSignal): Promise<FeedDescription[]>;
   /** Throws `ERR_MILLRACE_STREAM_NOT_FOUND` if there is none. */
   feed(name: string, signal?: AbortSignal): Promise<FeedAccess>;
   declareFeed(name: string, prefix: string): Promise<FeedAccess>;
@@ -70,7 +77,20 @@ export interface LineTarget {
 
 export type ListedConsumer = ReturnType<Store['lagGauge']['largest']>[number];
 
-export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'info' | 'offsets' | 'trim' | 'configure'> {
+/** A stream or a feed. */
+export interface RecordSource<Request> {
+  /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
+  lines(request: Request): AsyncIterable<string | Uint8Array>;
+  /** The offsets or positions of those records. */
+  places(request: Request): AsyncIterable<readonly number[]>;
+}
+
+/** `signal` ends the wait for a server. */
+type Waiting = { readonly signal?: AbortSignal | undefined };
+
+export interface StreamAccess
+  extends AppendTarget, RecordSource<LinesRequest>, Pick<Stream, 'config' | 'offsets' | 'trim' | 'configure'> {
+  info(waiting?: Waiting): Promise<StreamInfo>;
   /** What appends have stored, where a batch can be stored in part or between the records of other writers. */
   readonly kept?: Kept;
   /** The options of its store. */
@@ -79,14 +99,13 @@ export interface StreamAccess extends AppendTarget, Pick<Stream, 'config' | 'inf
   /** Stores all records from that offset on, or none. */
   appendAt(records: StagedRecords, expectedOffset: number): Promise<unknown>;
   changeOffsets(changes: OffsetChanges): Promise<void>;
-  /** Records as `read` prints them. Each piece is to be used before the next is asked for. */
-  lines(request: LinesRequest): AsyncIterable<string | Uint8Array>;
   /** Each page is to be used before the next is asked for. */
   pages(range: RecordRange): AsyncIterable<RecordBatch>;
 }
 
-export interface FeedAccess extends Pick<Feed, 'prefix' | 'info' | 'offsets'>, Pick<StreamAccess, 'changeOffsets'> {
-  lines(request: FeedLinesRequest): AsyncIterable<string | Uint8Array>;
+export interface FeedAccess
+  extends RecordSource<FeedLinesRequest>, Pick<Feed, 'prefix' | 'offsets'>, Pick<StreamAccess, 'changeOffsets'> {
+  info(waiting?: Waiting): Promise<FeedInfo>;
 }
 
 export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse'> {
@@ -96,17 +115,34 @@ export interface FeedLinesRequest extends Omit<LinesRequest, 'reverse'> {
 export type AccessedRecord = Omit<StreamRecord, 'epoch'>;
 export type RecordRange = Pick<LinesRequest, 'from' | 'to' | keyof FilterOptions>;
 
-export interface LinesRequest extends FilterOptions {
-  readonly from: ReadFrom;
+/** The command line gives a key as text. */
+export interface Filter extends FilterOptions {
   readonly key?: string;
+}
+
+export interface SearchRequest extends Filter, Pick<SearchOptions, 'prefix' | 'reverse' | 'after'> {
+  readonly limit: number;
+  readonly json?: boolean;
+}
+
+/** The lines of one match or more. */
+export interface FoundLines {
+  readonly text: string | Uint8Array;
+  readonly last: SearchPosition;
+}
+
+export interface LinesRequest extends Filter {
+  readonly from: ReadFrom;
   readonly to?: number;
   readonly reverse?: boolean;
   readonly limit?: number;
   readonly json: boolean;
   /** Waits for new records until this is aborted, then throws `ERR_MILLRACE_ABORTED`. */
   readonly followUntil?: AbortSignal;
-  /** Only for a feed: told where missed records begin, possibly more than once. */
-  readonly skipped?: (position: number) => void;
+  /** Ends a read that does not follow, with the same error. */
+  readonly signal?: AbortSignal;
+  /** Only for a feed: told of the positions of missed records, possibly more than once. `to` is exclusive. */
+  readonly skipped?: (from: number, to: number) => void;
 }
 
 /** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */

@@ -7,6 +7,11 @@ export function positionText({ timestamp, offset, stream }: SearchPosition): str
   return `${timestamp}:${offset}:${stream}`;
 }
 
+/** A search in this direction that goes on after the returned position begins with the record. */
+export function positionBefore({ timestamp, stream, offset }: SearchPosition, reverse: boolean): SearchPosition {
+  return { timestamp, stream, offset: offset + (reverse ? 1 : -1) };
+}
+
 /** Returns `undefined` if the text is no position. */
 export function positionIn(text: string): SearchPosition | undefined {
   const [, time, place, stream = ''] = POSITION.exec(text) ?? [];

@@ -8,7 +8,7 @@ import type { Search, SearchOptions, SearchPosition, SearchRecord } from '../../
 import { MIB } from '../../limits/limits.ts';
 import { boundOf, timeText } from '../../units/place.ts';
 import { searchLineOf } from '../lines/record-lines.ts';
-import { positionIn, positionText } from '../lines/search-position.ts';
+import { positionBefore, positionIn, positionText } from '../lines/search-position.ts';
 import { ClientGone } from './connections.ts';
 import type { Exchange } from './exchange.ts';
 import { previewLinesOf, previewOf } from './preview-lines.ts';
@@ -65,10 +65,8 @@ function linesPage(exchange: Exchange, options: SearchOptions): Promise<Page> {
   return inTurn(exchange, async () => {
     let text = '';
     for await (const record of search) {
-      if (left === 0 || text.length >= PAGE_LENGTH_MAX) {
-        const { timestamp, stream, offset } = record;
-        return { mediaType, text, next: { timestamp, stream, offset: offset + (options.reverse === true ? 1 : -1) } };
-      }
+      if (left === 0 || text.length >= PAGE_LENGTH_MAX)
+        return { mediaType, text, next: positionBefore(record, options.reverse === true) };
       text += lineOf(record);
       left -= 1;
     }
