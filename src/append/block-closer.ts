@@ -5,15 +5,13 @@
  * the block is parked, because a later callback may run for long or never return, and that must not keep earlier
  * appends off the disk, or hold up a trim on another thread that waits for them.
  *
- * A lane is *busy* for 100 ms after a turn in which several ticks appended. This class makes four exceptions:
+ * A lane is *busy* for 100 ms after a turn in which several ticks appended. This class makes three exceptions:
  * - If the lane is not busy, or the last turn had only one appending tick, the block closes after the turn's first
  *   tick, unless the next exception applies.
  * - In a busy lane, a block smaller than a page is *held* while a WAL write is pending, and for one more turn after
  *   that write's acknowledgements. That turn lets the clients that were just answered add their next requests. Without
  *   it, a few clients would split into two sets that take turns, each waiting for the other's sync as well as its own.
  *   The lane of a simulated store, as used in tests, holds no block.
- * - A block of any size is held in the same way after `gather`. Its caller has placed many small frames, so the WAL
- *   worker is faster than this thread, and would be woken for each call.
  * - `process.exit()` on the store's thread closes a parked block, and waits briefly for its write.
  *
  * `RingProducer` closes a block earlier if it is full, its slot is sealed, its tick makes many calls, or an idle WAL
@@ -54,8 +52,6 @@ export class BlockCloser {
   #busyUntil = -Infinity;
   /** Whether the open block is held until the pending WAL write ends. */
   #isHeld = false;
-  /** Whether `gather` was called for the open block. */
-  #gathers = false;
   #cancelExit: (() => void) | undefined;
 
   constructor(producer: RingProducer, clock: Clock, role: LaneRole, close: () => void) {
@@ -75,11 +71,6 @@ export class BlockCloser {
     this.#isInTurn = true;
     this.#turnStart = start;
     setImmediate(this.#endTurn);
-  }
-
-  /** Lets the open block wait for further calls while a WAL write is pending. */
-  gather(): void {
-    this.#gathers = true;
   }
 
   tickEnded(): void {
@@ -107,7 +98,6 @@ export class BlockCloser {
   }
 
   closed(): void {
-    this.#gathers = false;
     this.#isHeld = false;
   }
 
@@ -124,12 +114,7 @@ export class BlockCloser {
 
   /** Whether the tick that has just ended leaves its block open for others. */
   get #shares(): boolean {
-    return (
-      this.#ticks > 1 ||
-      this.#awaitsWrite ||
-      (this.#isHeld && this.#gathers) ||
-      (this.#isBusy && (!this.#wasAlone || this.#isHeld))
-    );
+    return this.#ticks > 1 || (this.#isBusy && (!this.#wasAlone || this.#isHeld || this.#awaitsWrite));
   }
 
   get #isWriting(): boolean {
@@ -137,8 +122,7 @@ export class BlockCloser {
   }
 
   get #awaitsWrite(): boolean {
-    const isWanted = this.#gathers || (this.#isBusy && this.#producer.openBytes < PAGE_BYTES);
-    return isWanted && this.#role !== 'simulated' && this.#isWriting;
+    return this.#role !== 'simulated' && this.#isBusy && this.#producer.openBytes < PAGE_BYTES && this.#isWriting;
   }
 
   readonly #endTurn = (): void => {

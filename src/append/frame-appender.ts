@@ -329,7 +329,7 @@ export class FrameAppender {
       }
       to = next;
     }
-    this.#memory.copyWords(words, from, to - from, this.#end);
+    this.#memory.copy(chunk.memory.view, from, to - from, this.#end);
     cursor.at = to;
     if (publisher !== undefined) this.#publishingId = publisher.publishingId += count - 1;
     this.#wrote(stream, this.#end + to - from, count, userBytes);

@@ -44,13 +44,14 @@ export class PartOpener {
   attach(call: RoutedCall): boolean {
     let isWhole = true;
     for (const part of call.parts.values()) {
-      const open = part.isStale ? undefined : this.#streams.current(part.name);
-      // `ifNew` also applies to a stream that has never had a record, so such a stream is opened again.
-      part.open = open !== undefined && open.nextOffset + open.committedEnd > 0 ? open : undefined;
+      part.open = part.isStale ? undefined : this.#ready(part.name);
       isWhole &&= part.open !== undefined;
     }
     return isWhole;
   }
+
+  /** Whether lines could enter the stream of that name at this moment. */
+  readonly isReady = (name: string): boolean => this.takesAppends(this.#ready(name));
 
   /** As `attach`, but nothing can be opened any more, so the lines of the other streams become odd. */
   attachAtExit(call: RoutedCall): boolean {
@@ -153,6 +154,12 @@ export class PartOpener {
       call.makeOdd(parts);
       this.#host.odd(call, error.message);
     }
+  }
+
+  /** `ifNew` also applies to a stream that has never had a record, so such a stream has to be opened again. */
+  #ready(name: string): OpenStream | undefined {
+    const open = this.#streams.current(name);
+    return open !== undefined && open.nextOffset + open.committedEnd > 0 ? open : undefined;
   }
 
   #opened(name: string): OpenStream | undefined {

@@ -46,11 +46,14 @@ export class RoutedCall {
     return { records: this.records.length, oddRecords: this.oddRecords };
   }
 
-  /** Copies the lines of a chunk. Throws for the first that is refused. */
-  add(chunk: Uint8Array | string): void {
+  /**
+   * Copies the lines of a chunk. Throws for the first that is refused, and returns false unless each stream that is new
+   * to the call `isAllowed`. In both cases the parts stay as they were, so none of the lines will be stored.
+   */
+  add(chunk: Uint8Array | string, isAllowed?: (name: string) => boolean): boolean {
     const streams: (string | undefined)[] = [];
     stageFieldLines(wellFormed(chunk), this.routing.lines, this.records, streams);
-    this.#divide(streams);
+    return this.#divide(streams, isAllowed);
   }
 
   /** Copies an odd line, or a piece of one. */
@@ -93,11 +96,28 @@ export class RoutedCall {
   }
 
   /** `streams` are those of the last records. */
-  #divide(streams: readonly (string | undefined)[]): void {
-    let row = this.records.length - streams.length;
-    for (const name of streams) {
-      if (name === undefined) this.oddRecords += 1;
-      this.#partOf(name ?? this.#oddStream).rows.push(row++);
+  #divide(streams: readonly (string | undefined)[], isAllowed?: (name: string) => boolean): boolean {
+    const first = this.records.length - streams.length;
+    let oddRecords = 0;
+    for (let index = 0; index < streams.length; index += 1) {
+      if (streams[index] === undefined) oddRecords += 1;
+      const name = streams[index] ?? this.#oddStream;
+      let part = this.parts.get(name);
+      if (part === undefined && isAllowed?.(name) === false) {
+        this.#dropRows(first);
+        return false;
+      }
+      part ??= this.#partOf(name);
+      part.rows.push(first + index);
+    }
+    this.oddRecords += oddRecords;
+    return true;
+  }
+
+  #dropRows(first: number): void {
+    for (const { name, rows } of this.parts.values()) {
+      rows.length = rows.findLastIndex((row) => row < first) + 1;
+      if (rows.length === 0) this.parts.delete(name);
     }
   }
 

@@ -9,7 +9,9 @@
  *
  * A call goes like this:
  * 1. Its lines are checked and staged before it returns.
- * 2. If no call waits and all of its streams are open, its parts are placed in the lane at once.
+ * 2. If no call waits and all of its streams are open, its parts are placed in the lane at once. But while the WAL
+ *    writes an earlier call, such calls *gather* into one, which is placed when that write ends. Their streams then
+ *    share frames, whose number decides the cost of appending and flushing.
  * 3. Otherwise it waits for a *round*, which opens the streams of all waiting calls together (`part-opener.ts`), and
  *    then places the calls in order.
  * 4. With a WAL, the call is answered when its last part is durable. Without one, the commit may find that a stream
@@ -20,6 +22,7 @@
  *   an earlier part for its predecessor awaits its commit.
  * - No part of a call is placed before all of its streams are known to take their records.
  * - `deleteStream` also removes the lines of earlier calls that still wait, which must not bring the stream back.
+ * - A deletion, a flush, the close and every call that cannot join first place what has gathered.
  * - While calls wait, the router holds a place in the store's `CallOrder`, so `flush` and `close` wait for them.
  */
 import type { Lane } from '../append/lane.ts';
@@ -30,6 +33,7 @@ import { checkSignal } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { warn } from '../errors/warnings.ts';
+import { KIB } from '../limits/limits.ts';
 import type { ValueInput } from '../record/record-input.ts';
 import { snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamContext } from '../stream/context.ts';
@@ -42,6 +46,14 @@ interface Unfinished extends Omit<PromiseWithResolvers<unknown>, 'promise'> {
   /** Whether its parts await their commit. */
   isPlaced: boolean;
 }
+
+/** Calls that have become one. */
+interface Gathered extends PromiseWithResolvers<unknown> {
+  readonly call: RoutedCall;
+}
+
+/** Gathered calls are placed at this size without waiting any longer. They are still in the processor's cache then. */
+const GATHERED_BYTES_MAX: number = 512 * KIB;
 
 /** A destination, which may have lines that it has not made a call of yet. */
 export interface LineBuffer {
@@ -62,6 +74,9 @@ export class LineRouter {
   readonly #commits = new Set<Promise<void>>();
   /** The odd streams that have had their warning. */
   readonly #warned = new Set<string>();
+  #gathered: Gathered | undefined;
+  /** The last call that was placed at once, until the WAL has written it. */
+  #writing: Promise<unknown> | undefined;
   #isInRounds = false;
   /** Whether a part may have gone to a deleted stream. Nothing is then placed until all commits are known. */
   #awaitsCommits = false;
@@ -81,21 +96,56 @@ export class LineRouter {
     const { signal } = options;
     checkSignal(signal);
     throwIfAborted(signal);
-    const call = new RoutedCall(routing, signal);
+    const text = snapshotValue(chunk);
+    const appended = this.#gather(routing, text) ?? this.#appendAlone(new RoutedCall(routing, signal), text);
+    return signal === undefined ? appended : unlessAborted(signal, () => appended);
+  }
+
+  #appendAlone(call: RoutedCall, chunk: Uint8Array | string): Promise<AppendedLines> {
     try {
-      this.stage(call, snapshotValue(chunk));
+      this.stage(call, chunk);
     } catch (error) {
       call.records.release();
       throw error;
     }
-    return signal === undefined ? this.submit(call) : unlessAborted(signal, () => this.submit(call));
+    return this.submit(call);
   }
 
-  /** Adds lines to a call, and warns of the first odd one, because a wrong option can make all lines odd. */
-  stage(call: RoutedCall, chunk: Uint8Array | string): void {
+  /** Returns `undefined` if the lines cannot gather. Only those that could be placed at once do, and none that is large. */
+  #gather(routing: Routing, chunk: Uint8Array | string): Promise<AppendedLines> | undefined {
+    if (this.#writing === undefined || this.#isInRounds || this.context.writer().hasQueue) return undefined;
+    // A chunk of the wrong type is refused as it is staged.
+    if (((chunk as typeof chunk | null)?.length ?? 0) >= GATHERED_BYTES_MAX) return undefined;
+    if (this.#gathered?.call.routing !== routing) this.#placeGathered();
+    if (this.#isInRounds) return undefined;
+    const { call, promise } = (this.#gathered ??= newGathered(routing));
+    const before = call.appended;
+    try {
+      if (!this.stage(call, chunk, this.#opener.isReady)) return undefined;
+      const { records, oddRecords } = call.appended;
+      const appended = { records: records - before.records, oddRecords: oddRecords - before.oddRecords };
+      return promise.then(() => appended);
+    } finally {
+      if (call.records.bytes >= GATHERED_BYTES_MAX) this.#placeGathered();
+    }
+  }
+
+  #placeGathered(): void {
+    const gathered = this.#gathered;
+    if (gathered === undefined) return;
+    this.#gathered = undefined;
+    try {
+      gathered.resolve(this.submit(gathered.call));
+    } catch (error) {
+      gathered.reject(error);
+    }
+  }
+
+  /** As `RoutedCall.add`, but warns of the first odd line, because a wrong option can make all lines odd. */
+  stage(call: RoutedCall, chunk: Uint8Array | string, isAllowed?: (name: string) => boolean): boolean {
     const { routing, oddRecords } = call;
-    call.add(chunk);
-    if (call.oddRecords === oddRecords || this.#warned.has(routing.oddStream ?? '')) return;
+    if (!call.add(chunk, isAllowed)) return false;
+    if (call.oddRecords === oddRecords || this.#warned.has(routing.oddStream ?? '')) return true;
     const naming = { ...required(routing.lines.naming, 'routed lines name streams'), takesOdd: false };
     const strict = new RoutedCall({ ...routing, lines: { ...routing.lines, naming } });
     try {
@@ -104,10 +154,12 @@ export class LineRouter {
       if (!isMillraceError(error)) throw error;
       this.#warn(routing, error.message.replace(/^line \d+: /, ''));
     }
+    return true;
   }
 
   /** Resolves when the lines of the call are durable. Throws if the store takes no appends. */
   submit(call: RoutedCall): Promise<AppendedLines> {
+    this.#placeGathered();
     this.context.check();
     const lane = this.context.writer();
     if (lane.failure !== undefined) throw lane.failure;
@@ -116,6 +168,12 @@ export class LineRouter {
       const durable = place(lane, call);
       if (!call.isHeld) call.records.release();
       const { appended } = call;
+      const written = (): void => {
+        if (this.#writing !== durable) return;
+        this.#writing = undefined;
+        this.#placeGathered();
+      };
+      (this.#writing = durable).then(written, written);
       return durable.then(() => appended);
     }
     call.shrink();
@@ -133,13 +191,15 @@ export class LineRouter {
     return this.#opener.open(required(routing.oddStream, 'a destination has an odd stream'), routing);
   }
 
-  /** Makes calls of the lines in destinations, so that a call that follows their writes also follows their append. */
+  /** Submits gathered calls and the lines in destinations, so that a later call of another kind follows their append. */
   appendBuffered(): void {
+    this.#placeGathered();
     for (const buffer of this.buffers) buffer.appendBuffered();
   }
 
   /** Called first when the store closes. */
   closing(): void {
+    this.#placeGathered();
     for (const buffer of this.buffers) buffer.storeClosing();
   }
 
@@ -263,6 +323,13 @@ export class LineRouter {
   }
 }
 
+function newGathered(routing: Routing): Gathered {
+  const gathered = { call: new RoutedCall(routing), ...Promise.withResolvers() };
+  // Nobody waits for it if its only call was refused.
+  gathered.promise.catch(() => undefined);
+  return gathered;
+}
+
 /** Places the parts of a call in a lane with a WAL, and resolves when they are durable. */
 function place(lane: Lane, call: RoutedCall): Promise<unknown> {
   let queued: Promise<unknown>[] | undefined;
@@ -271,6 +338,6 @@ function place(lane: Lane, call: RoutedCall): Promise<unknown> {
     const placed = lane.placeMany(part.open as OpenStream, part, undefined, undefined, call.signal);
     if (typeof placed !== 'number') (queued ??= []).push(placed);
   }
-  const durable = lane.endPlacing();
+  const durable = lane.barrier();
   return queued === undefined ? durable : Promise.all([...queued, durable]);
 }

@@ -4,6 +4,7 @@ import { promiseHooks } from 'node:v8';
 import { SeededRandom } from '../../src/base/random.ts';
 import { switchTextKernel } from '../../src/codec/text-memory.ts';
 import { MillraceError, type Store } from '../../src/index.ts';
+import { Memtable } from '../../src/memtable/memtable.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
 import { storeBehindOutages } from '../support/full-ring.ts';
 import { overriding, sharedStores } from '../support/shared-stores.ts';
@@ -231,6 +232,26 @@ test('a call for open streams makes as many promises for 200 streams as for two'
     return promises;
   };
   assert.equal(await promisesOf(tenants(200)), await promisesOf(tenants(2)));
+});
+
+test('calls that come during a write share frames, but neither a refusal nor their counts', async (t) => {
+  warningsOf(t, 'MILLRACE_ODD_LINE');
+  const store = await openStore(t);
+  const pair = (n: number): string => `${line('a', n)}\n${line('b', n)}\n`;
+  await store.appendLines(`${pair(0)}text`, WITH_ODD);
+  const frames = t.mock.method(Memtable.prototype, 'add');
+  const calls = [1, 2].map((n) => store.appendLines(pair(n), BY_TENANT));
+  const refused = store.appendLines(`${pair(-1)}text`, BY_TENANT);
+  calls.push(...[3, 4].map((n) => store.appendLines(pair(n), BY_TENANT)));
+  await assert.rejects(refused, { details: { line: 3 } });
+  await Promise.all(calls);
+  assert.equal(frames.mock.callCount(), 4);
+  const chunks = [pair(5), `${pair(6)}text`, pair(7), pair(8) + line('new'), pair(9)];
+  const counts = await Promise.all(chunks.map((chunk) => store.appendLines(chunk, WITH_ODD)));
+  assert.deepEqual(counts.map(Object.values).join(' '), '2,0 3,1 2,0 3,0 2,0');
+  const all = (tenant: string) => Array.from({ length: 10 }, (_, n) => line(tenant, n));
+  const expected = { 'logs.a': all('a'), 'logs.b': all('b'), 'logs.new': [line('new')], odd: ['text', 'text'] };
+  assert.deepEqual(await contents(store), expected);
 });
 
 test('a read-only store refuses lines', async (t) => {

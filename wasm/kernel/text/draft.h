@@ -86,7 +86,10 @@ static int take_time(const u8 *at, const u8 *end) {
   if (end - at > TIME_BYTES_MAX) return 0;
   while (at < end && *at == ' ') at++;
   while (at < end && end[-1] == ' ') end--;
-  i64 time = date_of(at, end, settings.date_order);
+  /* Loggers write milliseconds in digits, which are no date unless the caller says so. */
+  i64 time = settings.power == 0 && settings.date_order != YEAR_FIRST ? natural_of(at, end) : -1;
+  if (time >= 0) return draft.time = time, time < YEAR_10000;
+  time = date_of(at, end, settings.date_order);
   if (time == NO_NUMBER && settings.date_order == YEAR_FIRST) time = date_in_digits(at, end);
   if (time == NO_NUMBER) {
     if (settings.power == NO_UNIT) return 0;
