@@ -111,7 +111,7 @@ export class LineRouter {
     return this.submit(call);
   }
 
-  /** Returns `undefined` if the lines cannot gather. Only those that could be placed at once do, and none that is large. */
+  /** Returns `undefined` if the lines cannot gather, because they are many or could not be placed at once. */
   #gather(routing: Routing, chunk: Uint8Array | string): Promise<AppendedLines> | undefined {
     if (this.#writing === undefined || this.#isInRounds || this.context.writer().hasQueue) return undefined;
     // A chunk of the wrong type is refused as it is staged.

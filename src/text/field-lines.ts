@@ -139,11 +139,16 @@ function bytesIfShort(chunk: Uint8Array | string): Uint8Array | string {
 
 /** Returns `null` for a line that the reader refuses. */
 function unlessRefused(reader: LineReader, line: Buffer): LineRecord | undefined | null {
+  // Nobody sees these errors, and their stacks would take most of the time for an odd line.
+  const { stackTraceLimit } = Error;
+  Reflect.set(Error, 'stackTraceLimit', 0);
   try {
     return reader(line, 1);
   } catch (error) {
     if (isMillraceError(error)) return null;
     throw error;
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
   }
 }
 
