@@ -102,7 +102,7 @@ function routingOf(options: LineRouting, maxRecordBytes: number, maxNewStreams: 
   if (oddStream !== undefined) checkName(oddStream, 'option oddStream', STREAM_NAME_BYTES_MAX);
   const naming = { streamField, prefix, checkName: checkStreamName, takesOdd: oddStream !== undefined };
   return {
-    lines: { ...checkedFields(options), maxRecordBytes, naming },
+    lines: { ...checkedFields(options), maxRecordBytes, naming, isQuiet: naming.takesOdd },
     opening: openingOf(prefix, ifNew === undefined ? undefined : { ifNew }),
     oddStream,
     maxNewStreams,

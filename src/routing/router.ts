@@ -147,7 +147,7 @@ export class LineRouter {
     if (!call.add(chunk, isAllowed)) return false;
     if (call.oddRecords === oddRecords || this.#warned.has(routing.oddStream ?? '')) return true;
     const naming = { ...required(routing.lines.naming, 'routed lines name streams'), takesOdd: false };
-    const strict = new RoutedCall({ ...routing, lines: { ...routing.lines, naming } });
+    const strict = new RoutedCall({ ...routing, lines: { ...routing.lines, naming, isQuiet: false } });
     try {
       strict.add(chunk);
     } catch (error) {

@@ -17,6 +17,8 @@ export type TimestampUnit = 's' | 'ms' | 'us' | 'ns';
 export const TIMESTAMP_UNITS: readonly TimestampUnit[] = ['s', 'ms', 'us', 'ns'];
 
 export interface EventTimeOptions {
+  /** Nobody reads the problems, so they need no advice, which takes three more attempts at a date. */
+  readonly isQuiet?: boolean;
   /** Of numbers, which are refused without it. */
   readonly timestampUnit?: TimestampUnit | undefined;
   /** Of dates such as `01/02/2016` and `20160201`, which are refused without it. */
@@ -53,7 +55,8 @@ export function eventTimeReader(options: EventTimeOptions): ValueReader<number> 
     const number = NUMBER.exec(text);
     if (number !== null) return timeOfNumber(number, options);
     const time = dateOrProblem(text, dateOrder);
-    if (typeof time === 'string') return time + orderAdvice(text, dateOrder, names.order);
+    if (typeof time === 'string')
+      return options.isQuiet === true ? time : time + orderAdvice(text, dateOrder, names.order);
     if (!mayBePeriod(text)) return time;
     return `is ${quote(text)}, which may be a period: give only its start, or add seconds to a time with an offset`;
   };

@@ -28,7 +28,7 @@ export interface LineFields {
 
 export const LINE_FIELDS: readonly (keyof LineFields)[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 
-export type LineSettings = LineFields & Pick<ReaderOptions, 'maxRecordBytes' | 'naming'>;
+export type LineSettings = LineFields & Pick<ReaderOptions, 'maxRecordBytes' | 'naming' | 'isQuiet'>;
 
 interface Readers {
   readonly reader: LineReader;
@@ -122,7 +122,7 @@ export function stageOddLine(
   records: StagedRecords,
   streams?: (string | undefined)[],
 ): void {
-  const { reader } = readersOf({ timestampField, timestampUnit, dateOrder, maxRecordBytes: Infinity });
+  const { reader } = readersOf({ timestampField, timestampUnit, dateOrder, maxRecordBytes: Infinity, isQuiet: true });
   const timestamp = unlessRefused(reader, line)?.timestamp;
   for (let start = 0; start < line.length; start += maxRecordBytes) {
     records.add(null, line.subarray(start, start + maxRecordBytes), timestamp);

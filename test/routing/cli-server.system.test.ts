@@ -23,6 +23,7 @@ test('the route stores all lines of a body or none', async (t) => {
   const body = `${line('a')}\n${line('b')}\n`;
   const refused = await post('', `${body}${line('../c')}`);
   assert.deepEqual([refused.status, refused.json().details], [400, { line: 3 }]);
+  assert.match((await post('', body.replaceAll('\n', '\r'))).text, /not with CR alone/);
   assert.equal((await post('&maxNewStreams=1', body)).status, 409);
   assert.equal((await post('&oddStream=odd', 'x\n'.repeat(500_001))).code, 'ERR_MILLRACE_BATCH_TOO_LARGE');
   for (const query of ['&ifNew=30d', '&ifNew={"maxAge":1}', '&timestampUnit=ms', '&create=true'])

@@ -160,7 +160,7 @@ test('a closed store refuses every call, and closing again is fine', async (t) =
   ];
   await assert.rejects(store.batch().commit(), refused);
   const names = Object.getOwnPropertyNames(Object.getPrototypeOf(store)).filter((name) => !open.includes(name));
-  const sync = ['stats', 'metrics', 'pauseCompaction', 'resumeCompaction'];
+  const sync = ['search', 'stats', 'metrics', 'pauseCompaction', 'resumeCompaction'];
   for (const name of names) {
     const call = (): unknown => (store as unknown as Record<string, (name: string) => unknown>)[name]?.('a');
     if (sync.includes(name)) assert.throws(call, refused, name);

@@ -1,5 +1,6 @@
 /** `POST /v1/lines`: lines that choose their streams. The body is read whole, so that a refusal stores nothing. */
 import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { AppendLinesOptions, StreamOptions } from '../../index.ts';
 import { NEW_STREAMS_DEFAULT, STREAMS_MAX } from '../../limits/limits.ts';
 import { LINE_FIELDS } from '../../text/field-lines.ts';
@@ -22,11 +23,18 @@ export async function appendRoutedLines(exchange: Exchange): Promise<void> {
     maxBytes,
     (body) => {
       checkLineCount(body);
-      return exchange.patiently(exchange.context.store.appendLines(body, options));
+      return exchange.patiently(exchange.context.store.appendLines(body, options)).catch(namingForm);
     },
     (chunks) => decoded(chunks, undefined, (expanded) => boundedExpansion(expanded, maxBytes), true),
   );
   exchange.json(appended);
+}
+
+/** A first line that is no JSON object suggests a body in another form. */
+function namingForm(error: unknown): never {
+  if (!isMillraceError(error) || !/^line 1: (invalid|expected a) JSON/.test(error.message)) throw error;
+  const form = 'each line must be one JSON object and end with LF, not with CR alone, and no array may enclose them';
+  throw new MillraceError(error.code, `${error.message}; ${form}`, { details: error.details });
 }
 
 /** The store checks the values. */
