@@ -191,7 +191,7 @@ export class LineRouter {
     return this.#opener.open(required(routing.oddStream, 'a destination has an odd stream'), routing);
   }
 
-  /** Submits gathered calls and the lines in destinations, so that a later call of another kind follows their append. */
+  /** Submits gathered calls and the lines in destinations, so that a later call of any kind follows them. */
   appendBuffered(): void {
     this.#placeGathered();
     for (const buffer of this.buffers) buffer.appendBuffered();
