@@ -161,6 +161,20 @@ suite('commands on a shared store', { skip: 'missing' in programs && programs.mi
     assert.deepEqual(await database.query(`SELECT FROM pg_namespace WHERE nspname = 'absent'`), []);
   });
 
+  test('read searches and counts a prefix, and tail follows it into a new stream', async (t) => {
+    const place = placeOf('searched');
+    await host.run(['feeds', 'all', '--prefix', 'logs.', ...place]);
+    await host.run(['ingest', 'logs.a', ...place], 'a timeout\nfine\n');
+    await host.run(['ingest', 'logs.b', ...place], 'b timeout\n');
+    const search = ['--prefix', 'logs.', '--contains', 'timeout', ...place];
+    assert.equal(await host.succeed(['read', '--reverse', ...search]), 'b timeout\na timeout\n');
+    assert.equal(await host.succeed(['read', '--count', ...search]), '2\n');
+    const tail = started(t, 'tail', '-n', '1', ...search);
+    assert.deepEqual(await nextLines(tail, 1), ['b timeout']);
+    await host.run(['ingest', 'logs.c', ...place], 'fine\nc timeout\n');
+    assert.deepEqual(await nextLines(tail, 1), ['c timeout']);
+  });
+
   test('a restore makes a schema of this version, with the compaction options', async () => {
     const [place, local, target] = [placeOf('whole'), join(objects.path, 'local'), join(objects.path, 'backups')];
     await host.run(['ingest', local, 's'], 'a\n');

@@ -99,7 +99,7 @@ test('on a terminal a limit that removes records is refused without a question',
 test('a record cannot steer a terminal, and a pipe gets its bytes', { skip: noTerminal }, async () => {
   const value = 'a\tb \u001B]0;title\u0007 \u009B31m\rc';
   const own = await storeWith({ s: [{ key: value, value, headers: [['\u009B', value]] }] });
-  for (const command of ['read', 'read --json', 'export']) {
+  for (const command of ['read', 'read --json', 'export', 'tail --limit 1']) {
     const shown = await onTerminal(`${MILLRACE} ${command} ${own.store} s`, {});
     assert.match(shown, /^[\t -~]*b \\u001b\]0;title\\u0007 \\u009b31m[\t -~]*\r\n$/, command);
   }
@@ -107,10 +107,20 @@ test('a record cannot steer a terminal, and a pipe gets its bytes', { skip: noTe
   own.remove();
 });
 
+test('neither can the name of a stream that a search finds', { skip: noTerminal }, async () => {
+  const own = await storeWith({ 's\u202Ex': ['\u001B[31m'] });
+  const shown = await onTerminal(`${MILLRACE} read ${own.store} --prefix s --json`, {});
+  assert.match(shown, /^\{"stream":"s\\u202ex",[ -~]*\r\n$/);
+  assert.equal(await onTerminal(`${MILLRACE} read ${own.store} --prefix s`, {}), '\\u001b[31m\r\n');
+  own.remove();
+});
+
 suite('a reader that leaves early ends the command quietly', () => {
   for (const [command, reader] of [
     ['read STORE orders', 'head -1'],
     ['read STORE orders --json --follow', 'head -1'],
+    ['read STORE --prefix ord', 'head -1'],
+    ['tail STORE orders -n 40000', 'head -1'],
     ['ls STORE', 'true'],
     ['dump SEGMENT --json', 'head -c 1'],
     ['verify STORE', 'true'],

@@ -17,9 +17,9 @@ export async function lastOfStream(
   signal: AbortSignal | undefined,
 ): Promise<number> {
   const request = { from: 'last', reverse: true, limit, ...filter, json: false, ...(signal && { signal }) } as const;
+  // If nothing matches, the forward read begins where the stream ended before this one, and repeats none of its work.
   let from = (await stream.info({ signal })).durableOffset;
-  // A record that is appended from now on may be the only one found, and others may lie before it.
-  for await (const offsets of limit === 0 ? [] : stream.places(request)) from = Math.min(from, offsets.at(-1) ?? from);
+  for await (const offsets of stream.places(request)) from = offsets.at(-1) ?? from;
   return from;
 }
 
