@@ -3,9 +3,10 @@
  * read before the response begins. The next request brings that position back, and the server keeps nothing.
  */
 import { required } from '../../base/assert.ts';
+import { flat } from '../../base/write-text.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Search, SearchOptions, SearchPosition, SearchRecord } from '../../index.ts';
-import { MIB } from '../../limits/limits.ts';
+import { KIB, MIB } from '../../limits/limits.ts';
 import { boundOf, timeText } from '../../units/place.ts';
 import { searchLineOf } from '../lines/record-lines.ts';
 import { positionBefore, positionIn, positionText } from '../lines/search-position.ts';
@@ -15,13 +16,15 @@ import { previewLinesOf, previewOf } from './preview-lines.ts';
 import { badRequest } from './problem.ts';
 import { filterOf, pageLimitOf } from './read.ts';
 
-/** A page ends once its lines have this many characters, or once its search has scanned this much. */
-const PAGE_LENGTH_MAX: number = 8 * MIB;
+/** A page ends once its lines have this many bytes, or once its search has scanned this much. */
+const PAGE_BYTES_MAX: number = 8 * MIB;
 const SCAN_BYTES_MAX: number = 64 * MIB;
+/** Lines become bytes when they reach this length, because strings that stay make garbage collection slow. */
+const PART_LENGTH: number = 32 * KIB;
 
 interface Page {
   readonly mediaType: string;
-  readonly text: string;
+  readonly body: string | Buffer;
   /** Where the next page goes on, or `undefined` if nothing is left. */
   readonly next: SearchPosition | undefined;
 }
@@ -36,12 +39,12 @@ export async function searchRecords(exchange: Exchange): Promise<void> {
     signal: exchange.gone,
   };
   const reading = exchange.queryFlag('count') ? countPage(exchange, options) : linesPage(exchange, options);
-  const { mediaType, text, next } = await exchange.patiently(reading);
+  const { mediaType, body, next } = await exchange.patiently(reading);
   const query = new URLSearchParams(next && { after: positionText(next) });
   for (const name of ['since', 'until'] as const)
     if (filter[name] !== undefined) query.set(name, timeText(boundOf(filter[name])));
   const rest = next && { 'millrace-next': query.toString(), 'millrace-reached': String(next.timestamp) };
-  exchange.send(200, mediaType, text, { 'millrace-more': String(next !== undefined), ...rest });
+  exchange.send(200, mediaType, body, { 'millrace-more': String(next !== undefined), ...rest });
 }
 
 function afterOf(exchange: Exchange): SearchPosition | undefined {
@@ -55,7 +58,6 @@ function afterOf(exchange: Exchange): SearchPosition | undefined {
 
 /** One record beyond the page is read too, to learn whether more follow. */
 function linesPage(exchange: Exchange, options: SearchOptions): Promise<Page> {
-  const mediaType = 'application/x-ndjson';
   const preview = previewOf(exchange);
   const lineOf = (record: SearchRecord): string =>
     preview === 0 ? `${searchLineOf(record)}\n` : previewLinesOf([record], preview);
@@ -63,14 +65,25 @@ function linesPage(exchange: Exchange, options: SearchOptions): Promise<Page> {
   const limit = Math.min(left + 1, Number.MAX_SAFE_INTEGER);
   const search = exchange.context.store.search({ ...options, limit, maxScanBytes: SCAN_BYTES_MAX });
   return inTurn(exchange, async () => {
+    const parts: Buffer[] = [];
+    let bytes = 0;
     let text = '';
+    let next: SearchPosition | undefined;
     for await (const record of search) {
-      if (left === 0 || text.length >= PAGE_LENGTH_MAX)
-        return { mediaType, text, next: positionBefore(record, options.reverse === true) };
+      if (left === 0 || bytes >= PAGE_BYTES_MAX) {
+        next = positionBefore(record, options.reverse === true);
+        break;
+      }
       text += lineOf(record);
       left -= 1;
+      if (text.length < PART_LENGTH) continue;
+      const part = Buffer.from(flat(text));
+      parts.push(part);
+      bytes += part.length;
+      text = '';
     }
-    return { mediaType, text, next: restOf(search) };
+    const body = Buffer.concat([...parts, Buffer.from(flat(text))]);
+    return { mediaType: 'application/x-ndjson', body, next: next ?? restOf(search) };
   });
 }
 
@@ -82,7 +95,7 @@ function countPage(exchange: Exchange, options: SearchOptions): Promise<Page> {
   const search = exchange.context.store.search({ ...options, maxScanBytes: isByContent ? SCAN_BYTES_MAX : undefined });
   return inTurn(exchange, async () => {
     const count = await search.count();
-    return { mediaType: 'application/json', text: `${JSON.stringify({ count })}\n`, next: restOf(search) };
+    return { mediaType: 'application/json', body: `${JSON.stringify({ count })}\n`, next: restOf(search) };
   });
 }
 
