@@ -22,7 +22,8 @@ after(() => host.end());
 const numbersIn = (lines: string): unknown[] => linesOf(lines).map((line) => line['n']);
 const range = (from: number, to: number, step = 1): number[] =>
   Array.from({ length: Math.ceil((to - from) / step) }, (_, index) => from + index * step);
-const lineOf = (n: number): string => JSON.stringify({ n, level: n % 3 === 0 ? 50 : 30, msg: n % 2 ? 'ok' : 'timeout' });
+const lineOf = (n: number): string =>
+  JSON.stringify({ n, level: n % 3 === 0 ? 50 : 30, msg: n % 2 ? 'ok' : 'timeout' });
 
 /** The records 0 to 29 alternate between two streams, and are a minute apart. The last ten are only in the WAL. */
 async function logs(t: TestContext, way: string) {
