@@ -137,7 +137,10 @@ for (const way of ['directory', 'server']) {
       assert.match(stderr, message, line);
       assert.equal(code, exit, line);
     }
-    if (way === 'directory') return;
+    if (way === 'directory') {
+      assert.match((await host.run(['feeds', place, 'e', '--prefix', 'logs.e'])).stderr, /pass the URL of its server/);
+      return;
+    }
     await run('feeds', 'e --prefix logs.e');
     assert.deepEqual(numbersIn(await run('tail', '--prefix logs.e -n 2 --limit 2')), [26, 28]);
   });

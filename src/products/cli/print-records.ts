@@ -35,6 +35,7 @@ export async function printRecords(location: StoreLocation, name: string | undef
   if (name === undefined && flags.prefix === undefined)
     throw usageError("missing required argument 'stream': name a stream, or specify --prefix");
   if (name !== undefined && flags.prefix !== undefined) throw usageError('specify either a stream or --prefix');
+  // A wrong start is refused before the store is opened.
   if (flags.feed === true) feedStartOf(flags);
   const read = async (until?: AbortSignal): Promise<void> => {
     await using store = await accessStore(location, 'read', flags);

@@ -27,7 +27,7 @@ const SHELL_ADVICE: Readonly<Record<Topic, string>> = {
 };
 
 /** Commands that take the lock of a directory, and need none with a URL. */
-const WRITERS_BY_URL: ReadonlySet<unknown> = new Set(['ingest', 'batch', 'offsets', 'configure', 'trim']);
+const WRITERS_BY_URL: ReadonlySet<unknown> = new Set(['ingest', 'batch', 'offsets', 'feeds', 'configure', 'trim']);
 const LOCKED_BY_URL =
   'stop that process, wait for it with --lock-timeout, or pass the URL of its server instead of the directory; ' +
   "an application starts one with serve from 'millrace/server'";
