@@ -78,6 +78,18 @@ for (const kind of ['stream', 'feed'] as const) {
     assert.partialDeepStrictEqual(await source.offsets(), [{ failures: 5, deadLetters: 1 }]);
   });
 
+  test(`${kind}: a first failure counts once if it makes a waiting record a dead letter`, async (t) => {
+    const store = await openStore(t);
+    const source = await sourceOf(store, kind);
+    await (await store.stream('s')).append('slow');
+    const slow = Promise.withResolvers<void>();
+    const consumer = start(t, source, () => slow.promise.then(fail), ONCE);
+    await consumer.shows(source, { waiting: 1 });
+    slow.resolve();
+    await consumer.ended;
+    assert.partialDeepStrictEqual(await source.offsets(), [{ failures: 1, deadLetters: 1 }]);
+  });
+
   test(`${kind}: untilIdle ends on an empty source, and includes what handlers append`, async (t) => {
     const store = await openStore(t);
     const [source, stream] = [await sourceOf(store, kind), await store.stream('s')];

@@ -35,10 +35,13 @@ export class Copier {
   readonly #group = new Map<Queue, Encoded[]>();
   #groupBytes = 0;
   #groupEnd = -1;
+  /** The dead letters of earlier runs. Each has failed at least once, so a summary without a count starts from them. */
+  readonly #earlierLetters: number;
 
   constructor(consumer: Consumer, journal: Journal) {
     this.#consumer = consumer;
     this.#journal = journal;
+    this.#earlierLetters = journal.summary.deadLetters;
   }
 
   async streamsToCopy(items: readonly Item[], failure: FailedAttempt | undefined): Promise<StreamIds> {
@@ -59,8 +62,7 @@ export class Copier {
     const [journal, streamId] = [this.#journal, ids.get(record.stream)];
     const text = streamId === undefined ? undefined : journal.addErrorText(reasonOf(this.#consumer, error), streamId);
     journal.summary.lastError = { offset: placeOf(record), attempt, time, text };
-    // A summary without the count may have dead letters, each of which has failed at least once.
-    journal.summary.failures = (journal.summary.failures ?? journal.summary.deadLetters) + count;
+    journal.summary.failures = (journal.summary.failures ?? this.#earlierLetters) + count;
   }
 
   /** `items` ascend, and all records between them are handled. */
