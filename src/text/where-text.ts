@@ -182,9 +182,9 @@ function valuesOf(text: string): FieldValue[] {
   if (/^(true|false|null)$/i.test(text)) return [text, JSON.parse(text.toLowerCase()) as FieldValue];
   if (!NUMBER.test(text)) return [text];
   const size = Math.abs(Number(text));
-  // Hexadecimal ids such as 12e45 spell numbers that no record means. As mere strings, they let a read skip chunks.
-  const isId = /^\d+e\d+$/i.test(text) && (size === 0 || size > Number.MAX_SAFE_INTEGER);
-  return isId || size === Infinity || text.length > DIGITS_MAX ? [text] : [text, numberOf(text)];
+  // Hexadecimal ids such as 41e0392 and 0e12 spell infinity and zero, which nobody means by them.
+  const isId = size === Infinity || /^0e\d/i.test(text);
+  return isId || text.length > DIGITS_MAX ? [text] : [text, numberOf(text)];
 }
 
 /** Returns a `bigint` for an integer whose digits a number would lose. */

@@ -21,8 +21,8 @@ test('each condition has a spelling, and its JSON reads the same', () => {
     [['a>1.7e18', 'b<1e21'], { a: { gt: 1700000000000000000n }, b: { lt: 1e21 } }],
     [[' {"a":-9007199254740993,"b":{"gt":"7"}}', 'a=x'], { a: { eq: [-9007199254740993n, 'x'] }, b: { gt: '7' } }],
     [
-      ['a=41e0392', 'a=12e45', 'a=0e12', 'b=1e3'],
-      { a: { eq: ['41e0392', '12e45', '0e12'] }, b: { eq: ['1e3', 1_000] } },
+      ['a=41e0392', 'a=0e12', 'b=1e3', 'b=1e18', 'b=1e30'],
+      { a: { eq: ['41e0392', '0e12'] }, b: { eq: ['1e3', 1_000, '1e18', 10n ** 18n, '1e30', 1e30] } },
     ],
   ] as const) {
     assert.deepEqual(read(...texts), expected);

@@ -33,8 +33,9 @@ INLINE i32 matched_bytes(const Member *member, const u8 *path, u32 length) {
 }
 
 /*
- * Finds the field in a line with `count` members. In each object the longest name counts, and the last of equals. Returns
- * 1 if it is there, 0 if it is missing, and -1 if it lies too deep or among too many members to tell.
+ * Finds the field in a line with `count` members. In each object it follows the longest name, and the last of equals.
+ * Returns 1 if it is there, and -1 if it lies too deep or among too many members to tell. Returns 0 if those names lead
+ * nowhere. `json-field.ts` then tries shorter names too, so 0 proves only that a path without dots is missing.
  */
 static i32 find_field(i32 count, const u8 *path, u32 length, Member *found) {
   const Member *members = outer;
