@@ -24,7 +24,7 @@ npx() { shift; '${process.execPath}' '${join(ROOT, 'dist/bundle/cli.js')}' "$@";
 `;
 const HANDLER = 'console.log(value)';
 const BROKEN = {
-  slow: SERVICE.replace(HANDLER, 'new Promise((resolve) => setTimeout(resolve, 50))'),
+  slow: SERVICE.replace(HANDLER, 'new Promise((resolve) => setTimeout(resolve, 100))'),
   stuck: SERVICE.replace('{ value }', '{ offset }').replace(HANDLER, 'offset < 5 || new Promise(() => {})'),
   dead: SERVICE.replace('await consume(', 'if (false) await consume('),
   throwing: SERVICE.replace(`${HANDLER})`, 'value.no.field, { attempts: 1, failed() {} })'),

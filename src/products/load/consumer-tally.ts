@@ -41,6 +41,7 @@ export class ConsumerTally {
   readonly #rows = new Map<string, Row>();
   /** The streams that no consumer covers, and their records. */
   #uncovered = { streams: 0, records: 0 };
+  #unfinished = 0;
   #peak = 0;
   /** Without a survey after the load, the highest lag may have gone unseen. */
   #hasSeenEnd = false;
@@ -54,11 +55,17 @@ export class ConsumerTally {
     return this.#rows.values().reduce((sum, { left }) => sum + left, this.#uncovered.records);
   }
 
+  /** As `left`, but with the backlog before the measurement, so it falls whenever a consumer advances. */
+  get unfinished(): number {
+    return this.#unfinished + this.#uncovered.records;
+  }
+
   /** Returns the highest lag that this survey has found. */
   add({ streams, feeds }: Survey, phase: SurveyPhase): number {
     const lags = new Map<Row, number>();
     for (const row of this.#rows.values()) row.left = 0;
     this.#uncovered = { streams: 0, records: 0 };
+    this.#unfinished = 0;
     const isCovered = feeds.some(({ consumers }) => consumers.length > 0);
     let total = 0;
     for (const stream of streams) {
@@ -117,7 +124,9 @@ export class ConsumerTally {
       const earlier = state.consumers.get(reference);
       const oldWaiting = phase === 'before' ? waiting : Math.min(waiting, earlier?.oldWaiting ?? 0);
       state.consumers.set(reference, { failures: failures ?? 0, oldWaiting });
-      const left = Math.min(records, unreadOf(consumer, state.finish ?? end) + waiting - oldWaiting);
+      const unfinished = unreadOf(consumer, state.finish ?? end) + waiting - oldWaiting;
+      const left = Math.min(records, unfinished);
+      this.#unfinished += unfinished;
       row.left += left;
       // A consumer that appears now had finished nothing at the survey before.
       lags.set(row, (lags.get(row) ?? 0) + (earlier === undefined ? Math.max(left, state.records) : left));

@@ -65,8 +65,10 @@ export class ConsumerWatch {
   #lagSinceSample = 0;
   /** When the load ended, by `preciseNow`. */
   #loadEnd: number | undefined;
-  /** The fewest records that were left in the drain, and since when. */
-  #best = { left: Infinity, elapsed: 0 };
+  /** The tally's count at the last survey of the drain. */
+  #unfinished = Infinity;
+  /** The milliseconds into the drain at which that count last fell. */
+  #advancedAt = 0;
   #drain: number | null = null;
 
   constructor(parts: WatchParts) {
@@ -118,19 +120,24 @@ export class ConsumerWatch {
       } else {
         const isSeen = await this.#survey('drain');
         const elapsed = preciseNow() - loadEnd;
-        if (isSeen && this.#endsDrain(elapsed)) this.stop();
+        if (isSeen) this.#noteProgress(elapsed);
+        if (this.#endsDrain(elapsed)) this.stop();
         else await sleep(Math.max(POLL, this.#cost, Math.min(REST, elapsed * DRAIN_PRECISION)));
       }
     }
   }
 
+  #noteProgress(elapsed: number): void {
+    const { left, unfinished } = this.#tally;
+    if (left === 0) this.#drain = elapsed;
+    if (unfinished < this.#unfinished) this.#advancedAt = elapsed;
+    this.#unfinished = unfinished;
+  }
+
   #endsDrain(elapsed: number): boolean {
     const { least, still, expectsConsumers } = this.#parts.limits;
-    const { left, hasConsumers } = this.#tally;
-    if (left === 0) this.#drain = elapsed;
-    if (left < this.#best.left) this.#best = { left, elapsed };
-    if (left === 0 || !(hasConsumers || expectsConsumers)) return true;
-    return elapsed >= least && elapsed - this.#best.elapsed >= still;
+    if (this.#drain !== null || !(this.#tally.hasConsumers || expectsConsumers)) return true;
+    return elapsed >= least && elapsed - this.#advancedAt >= still;
   }
 
   /** Resolves with whether the survey has counted. */

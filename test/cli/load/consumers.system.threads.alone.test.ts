@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { suite, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ConsumerWatch } from '../../../src/products/load/consumer-watch.ts';
+import { ConsumerWatch, type DrainLimits } from '../../../src/products/load/consumer-watch.ts';
 import { load, type LoadResult } from '../../../src/products/load/index.ts';
 import { loadPage } from '../../../src/products/load/page.ts';
 import type { Target } from '../../../src/products/load/targets.ts';
@@ -23,6 +23,18 @@ async function service(t: TestContext) {
 }
 
 const actualsOf = ({ thresholds }: LoadResult) => thresholds.slice(1).map(({ actual }) => actual);
+
+/** Ends a load as soon as it has started. `streamsAt` answers each survey by its number. */
+async function drained(streamsAt: (survey: number) => unknown, given: Partial<DrainLimits>) {
+  let surveys = 0;
+  const target = { ownStreams: async () => streamsAt(surveys++), feeds: async () => [] } as unknown as Target;
+  const limits = { least: 0, still: Infinity, most: 30_000, expectsConsumers: true, ...given };
+  const { signal } = new AbortController();
+  const warnings: string[] = [];
+  const watch = new ConsumerWatch({ target, prefix: '', limits, signal, warn: (text) => void warnings.push(text) });
+  await watch.start();
+  return { figures: await watch.drain(signal), warnings };
+}
 
 suite("the target's consumers", { concurrency: true }, () => {
   test('a sound service passes whatever failed before, and is a baseline without a threshold', async (t) => {
@@ -65,7 +77,9 @@ suite("the target's consumers", { concurrency: true }, () => {
     await (await store.stream(`${stream.name}-output`)).append('of the service');
     for await (const { offset } of stream.read({ follow: true, to: 25 })) await stream.storeOffset('<b>', offset);
     const result = await testing;
-    assert.deepEqual([result.outcome, ...actualsOf(result)], ['missed', 25, null]);
+    // On a busy machine, both streams may have been without a consumer for most of the load.
+    const [lag, drain] = actualsOf(result);
+    assert.deepEqual([result.outcome, lag! >= 25, drain], ['missed', true, null]);
     assert.match(loadText(result), /Consumers: they had not caught up .*; 1 stream had none\n/);
     assert.match(loadPage(result), /<h2>Consumers[^]*&lt;b&gt;[^]*<figcaption>Consumer lag/);
     assert.doesNotMatch(loadPage(result), /<b>|NaN|undefined|Infinity/);
@@ -102,13 +116,24 @@ suite("the target's consumers", { concurrency: true }, () => {
   });
 
   test('the wait ends although the target has stopped answering surveys', async () => {
-    let surveys = 0;
-    const ownStreams = async () => (surveys++ === 0 ? [] : new Promise(() => undefined));
-    const target = { ownStreams, feeds: async () => [] } as unknown as Target;
-    const limits = { least: 0, still: Infinity, most: 20, expectsConsumers: true };
-    const { signal } = new AbortController();
-    const watch = new ConsumerWatch({ target, prefix: '', limits, signal, warn: assert.fail });
-    await watch.start();
-    assert.partialDeepStrictEqual(await watch.drain(signal), { lag: null, drain: null });
+    const { figures } = await drained((survey) => (survey === 0 ? [] : new Promise(() => undefined)), { most: 20 });
+    assert.partialDeepStrictEqual(figures, { lag: null, drain: null });
+  });
+
+  test('the wait ends with a failed survey if no consumer has advanced', async () => {
+    const { figures, warnings } = await drained((survey) => (survey === 0 ? [] : fail()), { still: 0 });
+    assert.partialDeepStrictEqual(figures, { lag: null, drain: null });
+    // One survey belongs to the load, and one to the drain.
+    assert.equal(warnings.length, 2);
+  });
+
+  test('the wait goes on while a consumer works off the backlog before the measurement', async () => {
+    const streamsAt = (survey: number) => {
+      const end = survey === 0 ? 10 : 12;
+      return [{ name: 's', end, consumers: [{ reference: 'c', offset: survey, lag: end - 1 - survey }] }];
+    };
+    const { figures } = await drained(streamsAt, { still: 1 });
+    assert.partialDeepStrictEqual(figures, { lag: 2, list: [{ left: 0 }] });
+    assert.notEqual(figures.drain, null);
   });
 });

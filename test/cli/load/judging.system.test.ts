@@ -174,7 +174,7 @@ test('a multiple for consumers needs a baseline whose consumers were measured an
   assert.throws(() => limitOf('consumer.failures<2x', consumed(40, 100)), /must use <=/);
   assert.throws(() => limitOf('consumer.lag<2x', consumed(1_000, null)), /whose consumers caught up/);
   // A result of 0.9.0 has no consumers.
-  assert.throws(() => limitOf('consumer.lag<2x', {}), /has measured consumer.lag: make the baseline again/);
+  assert.throws(() => limitOf('consumer.lag<2x', {}), /has measured consumer.lag: .* with a threshold on consumers/);
   assert.deepEqual([limitOf('consumer.lag<5', {}), limitOf('p99<2x', {})], [5, 20]);
   const { figures } = compare(resultOf(100, []), resultOf(100, [], consumed(40, 100)));
   assert.deepEqual(figures.at(-3), { metric: 'consumer.lag', baseline: null, current: 40 });
