@@ -53,7 +53,7 @@ import { JsonFeed } from './json-feed.ts';
 import { checkFeedReadOptions, type FeedReadOptions, type FeedRecord } from './read-options.ts';
 import type { Spill } from './spill/spill.ts';
 
-type ServerRead = Pick<ReadFeed, 'givesUp' | 'reading'>;
+type ReadHooks = Pick<ReadFeed, 'looked' | 'reading'>;
 
 /**
  * The records of all streams whose names start with a prefix, in commit order. `store.feed(name)` returns it. Its
@@ -115,23 +115,23 @@ export class Feed {
   /**
    * @internal As `readBatches`, for the HTTP server and the function `consume`. `consumer` is the name by which the
    * store's `overtaken` events refer to this reader, if `from` has no reference. Such a read emits these events only
-   * with `skipped` or `onTrimmed: 'error'`. `server` lets the HTTP server end a filtered read early, and continue a
+   * with `skipped` or `onTrimmed: 'error'`. `hooks` tell the place of a filtered read, and let the server continue a
    * read of an earlier request.
    */
   readBatchesFor(
     consumer: string | undefined,
     options: FeedReadOptions,
-    server?: ServerRead,
+    hooks?: ReadHooks,
   ): AsyncGenerator<FeedBatch, undefined> {
-    return new FeedBatches(this.#iterate(options, consumer, server));
+    return new FeedBatches(this.#iterate(options, consumer, hooks));
   }
 
-  #iterate(options: FeedReadOptions, consumer?: string, server?: ServerRead): ReturnType<typeof readFeed> {
+  #iterate(options: FeedReadOptions, consumer?: string, hooks?: ReadHooks): ReturnType<typeof readFeed> {
     checkFeedReadOptions(options);
     const feed = {
       consumer,
-      givesUp: server?.givesUp,
-      reading: server?.reading,
+      looked: hooks?.looked,
+      reading: hooks?.reading,
       name: this.name,
       prefix: this.prefix,
       index: this.#index,

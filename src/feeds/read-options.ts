@@ -2,7 +2,7 @@
 import { checkFunction, checkSignal, invalid, optional, shown } from '../errors/argument-checks.ts';
 import { checkOptionNames } from '../errors/option-names.ts';
 import { checkFilter, FILTER_OPTIONS, type FilterOptions } from '../read/read-filter.ts';
-import { checkFollow, checkFromSpelling } from '../read/read-options.ts';
+import { checkFilteredConsumer, checkFollow, checkFromSpelling } from '../read/read-options.ts';
 import type { StreamRecord } from '../record/record-batch.ts';
 import { toTimestamp } from '../units/values.ts';
 
@@ -42,17 +42,20 @@ export interface FeedReadOptions extends FilterOptions {
    */
   readonly follow?: boolean;
   /**
-   * Needs `follow`. Called and awaited each time the caller's loop has handled every record that the feed had at the
-   * reader's last check for new records, and once at the start if there is nothing to read. What it throws ends the
-   * reading.
+   * Called and awaited each time the caller's loop has handled every record that the feed had at the reader's last
+   * check for new records, and once at the start if there is nothing to read. `next` is how far the read has looked:
+   * the position at which it goes on. With a filter it is called again as that moves, even without a match, so a
+   * consumer stores `next - 1` here unless `next` is 0. What it throws ends the reading.
    */
-  readonly onCaughtUp?: () => unknown;
+  readonly onCaughtUp?: (next: number) => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
   /**
    * When retention, a trim or the deletion of its stream has removed the next record: `skip` (default) goes on; `error`
    * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. A reading that starts neither at a given nor at a stored
-   * position never fails in this way before it has returned a record.
+   * position never fails in this way before it has returned a record, or has passed one and caught up. A read from a
+   * reference with `key`, `where` or `contains` has no default: without this option or `skipped`, it throws
+   * `ERR_MILLRACE_INVALID_ARGUMENT`.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**
@@ -101,4 +104,5 @@ export function checkFeedReadOptions(options: FeedReadOptions): void {
   const { onTrimmed = 'skip' } = options;
   if (!(onTrimmed === 'error' || onTrimmed === 'skip')) throw invalid("option onTrimmed must be 'error' or 'skip'");
   checkFunction('skipped', options.skipped);
+  if (isReference) checkFilteredConsumer(options);
 }

@@ -17,6 +17,8 @@
  * 4. At the end of the stream, a follower sleeps until it is woken (`followers.ts`). Where other processes write, one
  *    *watcher* (`watcher.ts`) polls the coordinator for all followers.
  *
+ * A read's *place* is how far it has looked, which with a filter may be far beyond its last match.
+ *
  * These invariants hold:
  *
  * - A read sees only durable records.
@@ -26,6 +28,8 @@
  * - A truncation reaches the coordinator only with its flush. Until then the runs still list the removed offsets, which
  *   are called *void* and are never delivered.
  * - A truncation of records that the read has delivered fails the read, because other records may take their offsets.
+ *   If a filter has dropped them all, the read goes back instead.
+ * - The place is told only when the caller has every match before it.
  *
  * Runs may have *gaps*, which are offsets without records, as after key compaction. A run covers [`firstOffset`,
  * `nextOffset`), but a flushed truncation lowers its `endOffset`, where reading must stop. A record carries the epoch
@@ -76,6 +80,9 @@ const READ_BYTES_FEW: number = FRAME_BYTES_TARGET;
 const FEW_RECORDS_MAX = 1_024;
 /** A backward read first takes this many bytes, and then each time about as many as it has taken so far. */
 const READ_BYTES_REVERSE: number = 4 * KIB;
+/** A follower holds its matches back for at most this many further bytes, and this many further moves of its cursor. */
+const HELD_BYTES_MAX: number = MIB;
+const HELD_MOVES_MAX = 64;
 
 /** Passed to `durableNextOffset` in place of a lookup, to learn where the stream ends by the memtable alone. */
 export const NOTHING_STORED: StoredRange = { firstOffset: 0, nextOffset: 0, epoch: 0 };
@@ -122,22 +129,43 @@ export interface BatchSource {
   check(): void;
 }
 
+/** How far a filtered read has looked. */
+export interface ReadPlace {
+  /** The unread records begin at this offset or position. In a backward read they lie below it. */
+  readonly next: number;
+  /** In a forward read of a stream, no record that was passed has a higher epoch. */
+  readonly epoch: number;
+  /** The work spent so far on records that did not match, as `ReadFilter.passedBytes` counts it. */
+  readonly passedBytes: number;
+}
+
+/** For a caller that keeps the place of a read, as the HTTP server and `consume` do. */
+export interface PlaceWatch {
+  /**
+   * A filtered read calls this at its start and as it moves, unless it has yet to find a start by time. If it returns
+   * true, the read ends there. The HTTP server bounds the work for one page this way.
+   */
+  readonly looked: (place: ReadPlace) => unknown;
+  /**
+   * One past the last record that earlier reads have returned to the caller. A filtered read that starts at a given or
+   * stored offset otherwise assumes that they have returned the record just before it.
+   */
+  readonly returnedEnd?: number | undefined;
+  /** Whether the caller stores the place. The start, and each record that is passed, then count as delivered. */
+  readonly storesPlace?: boolean;
+}
+
 /** The stream that a cursor reads, with the hooks of whoever started the read. */
 export interface CursorTarget {
   readonly streamId: number;
   readonly name: string;
-  /** Called before a batch is delivered, with an offset that the stream is now known to have reached. */
+  /** Called as the cursor moves, with an offset that the stream is now known to have reached. */
   readonly reached?: (nextOffset: number) => void;
   /** Called with the offset at which a forward read that does not follow has found the end of the stream. */
   readonly ended?: (nextOffset: number) => void;
   /** Whether it is known without a lookup that the stream has nothing from `offset` on. */
   readonly endsAt?: (offset: number) => boolean;
-  /**
-   * Decides whether a filtered read stops early, after it has read `passedBytes` that did not match. The HTTP server
-   * bounds the work for one response this way. The unread records begin at `offset`, or in a backward read lie below
-   * it.
-   */
-  readonly givesUp?: ((offset: number, passedBytes: number) => boolean) | undefined;
+  readonly placeWatch?: PlaceWatch | undefined;
   /**
    * Present if a consumer reads. It tells the consumer of tombstones that key compaction removed before it read them.
    */
@@ -193,7 +221,7 @@ class Cursor {
   readonly truncationWatch: TruncationWatch;
   /** Present only for a follower with a filter. See `HeldBatch`. */
   readonly held: HeldBatch | undefined;
-  /** How many truncations of the stream this process knew at the last check. None of them removed a passed record. */
+  /** How many truncations of the stream this process knew at the last check. The cursor has handled them all. */
   truncations: number;
   /**
    * How many more records `options.limit` allows. The cursor does not stop at 0: the caller's iterator ends the read.
@@ -214,7 +242,7 @@ class Cursor {
     const direction = options.reverse === true ? new Backward(this) : new Forward(this);
     const holdsBack = direction instanceof Forward && this.filter !== undefined && options.follow === true;
     this.#direction = direction;
-    this.held = holdsBack ? new HeldBatch(direction) : undefined;
+    this.held = holdsBack ? new HeldBatch(this, direction, this.filter) : undefined;
     this.memory = (options.reuse === true || halt.reusesMemory) && !holdsBack ? new BatchMemory() : undefined;
   }
 
@@ -232,11 +260,13 @@ class Cursor {
     try {
       const pause = source.loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
+      if (this.#tellPlace()) return;
       while (direction instanceof Backward || direction.from < direction.to) {
-        const before = direction.from;
+        let before: number;
         let runs: RunBatches | undefined;
         try {
           if (this.#endsHere()) return;
+          before = direction.from;
           follower.look();
           const firstInMemory = source.tail.unflushed.firstOffset(target.streamId) ?? Infinity;
           if (direction.nextToRead < firstInMemory) runs = direction.readRuns(locator);
@@ -251,9 +281,10 @@ class Cursor {
         // The rest of the loop is about the stream's moving end, which a backward read never meets.
         if (direction instanceof Backward) continue;
         retries.succeeded();
+        if (this.#mayGoBack()) continue;
         if (held !== undefined) yield* held.step(undefined, this.left <= 0);
-        if (follow === true && onCaughtUp !== undefined && direction.noteCaughtUp())
-          yield Promise.resolve(onCaughtUp());
+        if (this.#tellPlace()) return;
+        if (onCaughtUp !== undefined && direction.noteCaughtUp()) yield Promise.resolve(onCaughtUp(direction.from));
         // `hasMore` is true whenever records of any stream may have been removed since the lookup began. A read that
         // has reached its end ignores that, because it would never end if something were removed during every slow
         // lookup.
@@ -305,10 +336,11 @@ class Cursor {
       const isBeforeGap = batch.nextOffset === direction.from;
       const asked = this.#take(batch);
       if (this.held !== undefined) yield* this.held.step(asked, isBeforeGap || this.left <= 0);
-      else if (asked !== undefined) yield asked;
-      if ((direction.from > 0 && direction.from >= direction.to) || this.#givesUp()) return true;
+      else if (asked !== undefined) yield direction.deliver(asked);
+      if (this.#tellPlace() || (direction.from > 0 && direction.from >= direction.to)) return true;
       const pause = batch.length > 0 ? loopShare.pause(batch.frameBytes) : this.filter && loopShare.pause(READ_COST);
       if (pause !== undefined) yield pause;
+      if (this.#mayGoBack()) return false;
       if (this.#endsHere()) return true;
     }
     return false;
@@ -316,44 +348,53 @@ class Cursor {
 
   /**
    * Whether the read is known to be at its end without a lookup. Throws if the read was aborted, the store cannot be
-   * read, or a truncation has removed records that the cursor has passed.
+   * read, or a truncation has removed records that it has delivered.
    */
   #endsHere(): boolean {
     checkReadable(this.source, this.options.signal, this.halt);
     const { count, lowest } = this.source.tail.unflushed.truncations(this.target.streamId, this.truncations);
-    if (lowest < this.#direction.passedEnd) throw truncated(this.target, this.#direction.passedEnd);
+    this.held?.dropFrom(lowest);
+    if (lowest < this.#direction.deliveredEnd) throw truncated(this.target, this.#direction.deliveredEnd);
     this.truncations = count;
     return this.#direction.endsHere(lowest);
+  }
+
+  /**
+   * Whether a filtered read has a truncation to handle, which may take it back. It handles that only at the beginning
+   * of a pass, because the rest of the current pass would move it forwards again.
+   */
+  #mayGoBack(): boolean {
+    return this.filter !== undefined && this.wasTruncated(this.truncations);
   }
 
   /** Moves the cursor past a batch, which is in ascending order, and returns the records that the caller asked for. */
   #take(batch: RecordBatch): RecordBatch | undefined {
     const inRange = this.#direction.movePast(batch);
     const asked = inRange && (this.filter?.apply(inRange) ?? inRange);
+    this.target.reached?.(batch.nextOffset);
     if (asked === undefined || asked.length === 0) return undefined;
     // The records of a batch share one buffer, so transferring it to another thread would empty them all. The ban is
     // set on delivery, not on decoding, because it is permanent and point reads decode batches too: their cache frees a
     // buffer by detaching it, which the ban would prevent.
     asked.forbidTransfer();
     this.left -= asked.length;
-    const delivered = this.#direction.deliver(asked);
-    this.target.reached?.(this.#direction.passedEnd);
-    return delivered;
+    return asked;
   }
 
-  /**
-   * Asks `target.givesUp` whether a filtered read should stop here, because it has read too much that did not match.
-   */
-  #givesUp(): boolean {
-    const offset = this.#direction.resumeOffset;
-    if (this.filter === undefined || offset === undefined) return false;
-    return this.target.givesUp?.(offset, this.filter.passedBytes) === true;
+  /** Tells `target.placeWatch` how far a filtered read has looked. Returns whether the read is to end here. */
+  #tellPlace(): boolean {
+    const { filter } = this;
+    if (filter === undefined || this.held?.batch !== undefined) return false;
+    const watch = this.target.placeWatch;
+    const next = this.#direction.place;
+    if (watch === undefined || next === undefined || this.#mayGoBack()) return false;
+    return watch.looked({ next, epoch: this.truncationWatch.epoch, passedBytes: filter.passedBytes }) === true;
   }
 }
 
 /**
  * Reads towards newer records. It stands just before `from`: each lower offset has been delivered, held back, dropped
- * by the filter or skipped, and [`from`, `to`) is left to read. Only `from` moves, and only `movePast` moves it.
+ * by the filter or skipped, and [`from`, `to`) is left to read. `movePast` raises `from`, and `#goBack` lowers it.
  */
 class Forward {
   from: number;
@@ -366,18 +407,23 @@ class Forward {
   readonly #cursor: Cursor;
   /** A read that starts at a time drops records until it finds one with this timestamp or a later one. */
   #startTimestamp: number | undefined;
+  /** The offset of the record with which that search has ended. */
+  #soughtOffset: number = -1;
+  /** With a filter, one past the last match that the caller has, also from the read that this one continues. */
+  #matchedEnd: number;
   /**
    * After the first record, a trim that overtakes the read is reported. Before it, the read silently starts at the
    * oldest record left, unless its start is `exact`.
    */
   #hasDelivered: boolean = false;
-  /** Whether the caller's `onCaughtUp`, which reports the end of the stream, was called since the last delivery. */
-  #hasToldCaughtUp: boolean = false;
+  /** The place with which the caller's `onCaughtUp` was last called, or -1 if it is due at any place. */
+  #toldPlace: number = -1;
 
   constructor(cursor: Cursor) {
     this.#cursor = cursor;
     this.from = cursor.start.offset;
     this.to = cursor.start.endOffset ?? Infinity;
+    this.#matchedEnd = cursor.target.placeWatch?.returnedEnd ?? (cursor.start.exact ? this.from : 0);
     this.#seek(cursor.start.timestamp);
   }
 
@@ -385,20 +431,27 @@ class Forward {
     return this.from;
   }
 
-  /** A truncation to an offset below this one fails the read, because it removes records that the cursor has passed. */
-  get passedEnd(): number {
-    return this.from;
+  /** A truncation to an offset below this one fails the read, because it removes records that count as delivered. */
+  get deliveredEnd(): number {
+    const { filter, target } = this.#cursor;
+    return filter === undefined || target.placeWatch?.storesPlace === true ? this.from : this.#matchedEnd;
   }
 
-  /** Where another read could go on, or `undefined` if this one has not found its start yet or has caught up. */
-  get resumeOffset(): number | undefined {
-    return this.#startTimestamp !== undefined || this.from >= this.seenEnd ? undefined : this.from;
+  /** Where another read could go on, or `undefined` if this one has not found its start yet. */
+  get place(): number | undefined {
+    if (this.#startTimestamp !== undefined) return undefined;
+    return Math.min(this.from, Math.max(this.to, this.#cursor.start.offset));
   }
 
-  /** Whether the read does not follow, and `target.endsAt` says that the stream ends here. */
-  endsHere(): boolean {
+  /**
+   * Goes back to `truncatedAt` if the cursor has passed it. Returns whether `target.endsAt` says that the stream ends
+   * here, and the read has nothing to do at the end.
+   */
+  endsHere(truncatedAt: number): boolean {
     const { options, target } = this.#cursor;
-    if (options.follow === true || target.endsAt?.(this.from) !== true) return false;
+    if (truncatedAt < this.from) this.#goBack(truncatedAt);
+    if (options.follow === true || options.onCaughtUp !== undefined || target.endsAt?.(this.from) !== true)
+      return false;
     target.ended?.(this.from);
     return true;
   }
@@ -409,7 +462,10 @@ class Forward {
     this.from = batch.nextOffset;
     const index = timestamp === undefined ? 0 : batch.indexOfTimestamp(timestamp);
     if (index < 0) return undefined;
-    if (timestamp !== undefined) this.#seek(undefined);
+    if (timestamp !== undefined) {
+      this.#soughtOffset = batch.offset(index);
+      this.#seek(undefined);
+    }
     const rest = batch.rest(index);
     const inRange = this.from > this.to ? rest.first(rest.countBefore(this.to)) : rest;
     if (inRange.length > 0) this.#cursor.truncationWatch.delivered(inRange);
@@ -419,14 +475,17 @@ class Forward {
   /** Returns the batch as the caller gets it: with `caughtUp` set if it reaches the end of the stream. */
   deliver(asked: RecordBatch): RecordBatch {
     this.#hasDelivered = true;
-    this.#hasToldCaughtUp = false;
+    if (this.#cursor.filter !== undefined) this.#matchedEnd = asked.offset(asked.length - 1) + 1;
     return asked.nextOffset >= this.seenEnd ? asked.atEnd() : asked;
   }
 
-  /** Returns true once each time that the read catches up, when `onCaughtUp` is due. */
+  /** Returns true once for each place at which the read catches up, when `onCaughtUp` is due. */
   noteCaughtUp(): boolean {
-    if (this.#hasToldCaughtUp || this.from < this.seenEnd) return false;
-    return (this.#hasToldCaughtUp = true);
+    const cursor = this.#cursor;
+    if (this.from === this.#toldPlace || this.from < this.seenEnd || cursor.wasTruncated(cursor.truncations))
+      return false;
+    this.#toldPlace = this.from;
+    return true;
   }
 
   /**
@@ -451,6 +510,7 @@ class Forward {
     const { source, target, options, filter, memory, truncations } = cursor;
     const { expired, streamId } = target;
     const found = await this.#find(locator);
+    if (cursor.wasTruncated(truncations)) return;
     if (this.from < found.firstOffset) {
       // The empty batch releases the held records, which the caller must have before it hears of the trim.
       if (cursor.held?.batch !== undefined) yield RecordBatch.empty(this.from);
@@ -493,7 +553,9 @@ class Forward {
     const inMemory = source.tail.durableNextOffset(target.streamId, NOTHING_STORED);
     const found = await locator.find(this.from);
     this.seenEnd = Math.max(inMemory, source.tail.durableNextOffset(target.streamId, found));
-    if (await truncationWatch.wasTruncated(found)) throw truncated(target, this.from);
+    // The next pass handles a truncation that this process knows of. Of any other, the offset is unknown.
+    if ((await truncationWatch.wasTruncated(found)) && !this.#cursor.wasTruncated(this.#cursor.truncations))
+      throw truncated(target, this.from);
     if (target.expired !== undefined) await target.expired.look(found, !start.exact && !this.#hasDelivered);
     if (options.signal?.aborted === true) throw readAborted(options.signal);
     return found;
@@ -505,11 +567,20 @@ class Forward {
    */
   #skipTo(firstOffset: number): RecordBatch {
     const { target, start, options } = this.#cursor;
-    if (start.exact || this.#hasDelivered) {
+    if (start.exact || this.#hasDelivered || target.placeWatch?.storesPlace === true) {
       if (!skipsTrimmed(options)) throw trimmed(target, this.from, firstOffset);
       options.skipped?.(this.from, Math.min(firstOffset, this.to));
     }
     return RecordBatch.empty(firstOffset);
+  }
+
+  /** Handles a truncation that has removed only records which the caller never got. */
+  #goBack(offset: number): void {
+    const { start, truncationWatch } = this.#cursor;
+    this.from = offset;
+    this.#toldPlace = -1;
+    truncationWatch.skipped(offset, truncationWatch.epoch);
+    if (offset <= this.#soughtOffset) this.#seek(start.timestamp);
   }
 
   #seek(timestamp: number | undefined): void {
@@ -531,7 +602,7 @@ class Backward {
   readonly from: number;
   to: number;
   /** One past the first record delivered, which is the newest, or 0 before. A truncation below it fails the read. */
-  passedEnd: number = 0;
+  deliveredEnd: number = 0;
   readonly #cursor: Cursor;
   /**
    * The bytes read so far. Requests grow with them, so a short read fetches little and a long one needs few requests.
@@ -552,8 +623,8 @@ class Backward {
   }
 
   /** Another read could go on with the records below this offset. */
-  get resumeOffset(): number {
-    return this.to;
+  get place(): number {
+    return Math.max(this.to, Math.min(this.from, this.#cursor.start.offset));
   }
 
   /** Leaves out the offsets from `truncatedAt` on, which are gone, and returns whether nothing is left to read. */
@@ -571,8 +642,8 @@ class Backward {
 
   /** Returns the batch as the caller gets it, with the newest record first. */
   deliver(asked: RecordBatch): RecordBatch {
-    if (this.passedEnd === 0) {
-      this.passedEnd = asked.offset(asked.length - 1) + 1;
+    if (this.deliveredEnd === 0) {
+      this.deliveredEnd = asked.offset(asked.length - 1) + 1;
       this.#cursor.truncationWatch.delivered(asked);
     }
     return asked.reversed();
@@ -621,9 +692,9 @@ class Backward {
     const found = await locator.find(this.to, true);
     // Only a higher epoch shows that another process has truncated the stream. That truncation may have removed records
     // which this read has delivered.
-    if (found.epoch > this.#epoch && this.passedEnd > 0) {
-      const above = await source.coordinator.findRuns(target.streamId, this.passedEnd - 1, ONE_RUN);
-      if (await truncationWatch.wasTruncated(above)) throw truncated(target, this.passedEnd);
+    if (found.epoch > this.#epoch && this.deliveredEnd > 0) {
+      const above = await source.coordinator.findRuns(target.streamId, this.deliveredEnd - 1, ONE_RUN);
+      if (await truncationWatch.wasTruncated(above)) throw truncated(target, this.deliveredEnd);
     }
     this.#epoch = Math.max(this.#epoch, found.epoch);
     checkReadable(source, options.signal, halt);
@@ -649,15 +720,22 @@ class Backward {
 /**
  * The latest matches of a follower with a filter. The last batch before the end of the stream must have `caughtUp` set,
  * but the cursor only knows that a batch is the last once it has read on to the end without another match. So each
- * batch waits here until the cursor finds the end or the next match. Meanwhile `Forward.from` is ahead of the caller,
- * who has only the matches below this batch.
+ * batch waits here until the cursor finds the end or the next match, or has made a short scan that found neither.
+ * Meanwhile `Forward.from` is ahead of the caller, who has only the matches below this batch.
  */
 class HeldBatch {
   batch: RecordBatch | undefined;
+  readonly #cursor: Cursor;
   readonly #forward: Forward;
+  readonly #filter: ReadFilter;
+  /** The batch is released when the filter's `passedBytes` reach this, or after this many more moves. */
+  #dueBytes: number = 0;
+  #movesLeft: number = 0;
 
-  constructor(forward: Forward) {
+  constructor(cursor: Cursor, forward: Forward, filter: ReadFilter) {
+    this.#cursor = cursor;
     this.#forward = forward;
+    this.#filter = filter;
   }
 
   /**
@@ -668,17 +746,28 @@ class HeldBatch {
     if (matches !== undefined) {
       yield* this.release(false);
       this.batch = matches;
-    }
+      this.#dueBytes = this.#filter.passedBytes + HELD_BYTES_MAX;
+      this.#movesLeft = HELD_MOVES_MAX;
+    } else this.#movesLeft -= 1;
     const { from, to, seenEnd } = this.#forward;
     const isCaughtUp = Math.min(from, to) >= seenEnd;
     if (isCaughtUp) this.#forward.keptUp();
-    if (isCaughtUp || mustRelease || from >= to) yield* this.release(isCaughtUp);
+    const isDue = this.#movesLeft <= 0 || this.#filter.passedBytes >= this.#dueBytes;
+    if (isCaughtUp || mustRelease || from >= to || isDue) yield* this.release(isCaughtUp);
+  }
+
+  /** Drops the matches that a truncation to `offset` has removed. They no longer count towards the limit. */
+  dropFrom(offset: number): void {
+    if (this.batch === undefined || offset >= this.batch.nextOffset) return;
+    const kept = this.batch.before(offset);
+    this.#cursor.left += this.batch.length - kept.length;
+    this.batch = kept.length > 0 ? kept : undefined;
   }
 
   *release(isCaughtUp: boolean): Steps<RecordBatch> {
     const { batch } = this;
     this.batch = undefined;
-    if (batch !== undefined) yield isCaughtUp ? batch.atEnd() : batch;
+    if (batch !== undefined) yield this.#forward.deliver(isCaughtUp ? batch.atEnd() : batch);
   }
 }
 

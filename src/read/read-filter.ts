@@ -7,7 +7,7 @@ import { keyBytes } from '../record/record-input.ts';
 import { contentBytes, type RecordContent } from '../record/record-walk.ts';
 import { ContentFilter, type Where } from '../text/content-filter.ts';
 import { boundOf } from '../units/place.ts';
-import { checkTimeUnit } from '../units/seconds.ts';
+import { checkTimeUnit, exactTime } from '../units/seconds.ts';
 import type { BoundInput } from '../units/values.ts';
 
 /** Which records a read returns. The read's `limit` on the number of records counts only those that match. */
@@ -43,6 +43,11 @@ export function hasFilter(options: FilterOptions): boolean {
   return FILTER_OPTIONS.some((name) => options[name] !== undefined);
 }
 
+/** Whether the filter looks at more than times. */
+export function hasContentFilter(options: FilterOptions): boolean {
+  return FILTER_OPTIONS.some((name) => name !== 'since' && name !== 'until' && options[name] !== undefined);
+}
+
 /** Returns only the filter of a read's options, to pass it on to another read. */
 export function filterIn(options: FilterOptions): FilterOptions {
   return Object.fromEntries(FILTER_OPTIONS.map((name) => [name, options[name]]));
@@ -53,6 +58,20 @@ export function checkFilter(options: FilterOptions): void {
   checkTimeUnit('since', options.since);
   checkTimeUnit('until', options.until);
   ReadFilter.of(options);
+}
+
+/**
+ * Checks the filter in a caller's options, and returns it for use in several reads. A duration such as `'1h'` counts
+ * back from this call, and not from each read.
+ */
+export function fixedFilter(options: FilterOptions): FilterOptions {
+  checkFilter(options);
+  const { since, until } = options;
+  return {
+    ...filterIn(options),
+    ...(since !== undefined && { since: exactTime(boundOf(since)) }),
+    ...(until !== undefined && { until: exactTime(boundOf(until)) }),
+  };
 }
 
 export class ReadFilter {

@@ -6,7 +6,7 @@ import { nearestName } from '../errors/spelling.ts';
 import { boundOf } from '../units/place.ts';
 import { checkTimeUnit } from '../units/seconds.ts';
 import { type BoundInput, isTextual, toTimestamp } from '../units/values.ts';
-import { checkFilter, FILTER_OPTIONS, type FilterOptions } from './read-filter.ts';
+import { checkFilter, FILTER_OPTIONS, type FilterOptions, hasContentFilter } from './read-filter.ts';
 
 /** Where reading starts. */
 export type ReadFrom =
@@ -65,17 +65,20 @@ export interface ReadOptions extends FilterOptions {
    */
   readonly follow?: boolean;
   /**
-   * Needs `follow`. Called and awaited each time that the caller has handled every record and the read has found no
-   * more, and once at the start if there is nothing to read. What it throws ends the reading.
+   * Called and awaited each time that the caller has handled every record and the read has found no more, and once at
+   * the start if there is nothing to read. `next` is how far the read has looked: the offset at which it goes on. With
+   * a filter it is called again as that moves, even without a match, so a consumer stores `next - 1` here unless `next`
+   * is 0. What it throws ends the reading. Not with `reverse`.
    */
-  readonly onCaughtUp?: () => unknown;
+  readonly onCaughtUp?: (next: number) => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */
   readonly signal?: AbortSignal;
   /**
    * What happens when a trim, by a call or by the stream's limits on age and size, has removed the next record to read,
    * even if a consumer reads. `error` ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. `skip` goes on at the
    * oldest record that is left, or with `reverse` ends the reading. Default `skip` if `skipped` or `reverse` is given,
-   * and otherwise `error`.
+   * and otherwise `error`. A read from a reference with `key`, `where` or `contains` has no default: without this
+   * option or `skipped`, it throws `ERR_MILLRACE_INVALID_ARGUMENT`.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**
@@ -142,10 +145,11 @@ function check(options: ReadOptions, names: ReadonlySet<string>): void {
   checkFollow(options);
   checkSignal(signal);
   checkFunction('skipped', options.skipped);
-  if (flag('reverse', options.reverse)) checkReverse(from, options.follow);
+  if (flag('reverse', options.reverse)) checkReverse(from, options);
   if (options.to !== undefined) checkTo(options.to, options.reverse);
   checkFilter(options);
   if (typeof from === 'object') checkFromNames(from);
+  if (typeof from === 'object' && 'reference' in from) checkFilteredConsumer(options);
 }
 
 /**
@@ -172,9 +176,19 @@ export function skipsTrimmed({ onTrimmed, skipped }: Pick<ReadOptions, 'onTrimme
 export function checkFollow({ follow, onCaughtUp }: Pick<ReadOptions, 'follow' | 'onCaughtUp'>): void {
   flag('follow', follow);
   checkFunction('onCaughtUp', onCaughtUp);
-  if (onCaughtUp !== undefined && follow !== true) {
-    throw invalid('onCaughtUp must be combined with follow: any other read ends when it has caught up');
-  }
+}
+
+/**
+ * A consumer that stores only the offsets of its matches counts as overtaken once the records behind its last match
+ * expire, although it has missed nothing. That may take weeks, so its first read must already say what it wants.
+ */
+export function checkFilteredConsumer(options: FilterOptions & Pick<ReadOptions, 'onTrimmed' | 'skipped'>): void {
+  if (options.onTrimmed !== undefined || options.skipped !== undefined || !hasContentFilter(options)) return;
+  throw invalid(
+    'a read from a reference with key, where or contains must set onTrimmed, because the records behind its last ' +
+      "match may be removed: pass onTrimmed: 'skip' to go on at the oldest record, or onTrimmed: 'error' with " +
+      'onCaughtUp: (next) => next > 0 && source.storeOffset(reference, next - 1), as consume() does for you',
+  );
 }
 
 function checkTo(to: unknown, reverse: boolean | undefined): void {
@@ -198,8 +212,9 @@ function checkFromNames(from: object): void {
   }
 }
 
-function checkReverse(from: ReadFrom, follow: boolean | undefined): void {
+function checkReverse(from: ReadFrom, { follow, onCaughtUp }: ReadOptions): void {
   if (follow === true) throw invalid('reverse must not be combined with follow: new records arrive at the end');
+  if (onCaughtUp !== undefined) throw invalid('reverse must not be combined with onCaughtUp: it never catches up');
   if (typeof from === 'object' && 'reference' in from) {
     throw invalid('reverse must not be combined with from: { reference }: pass the offset that queryOffset() returns');
   }

@@ -26,6 +26,11 @@ export class TruncationWatch {
     this.#last = { offset: start.offset - 1, epoch: start.epoch };
   }
 
+  /** No record that the reader has passed has a higher epoch. */
+  get epoch(): number {
+    return this.#last.epoch;
+  }
+
   /** Notes that the reader has passed the last record of this batch, which must not be empty. */
   delivered(batch: RecordBatch): void {
     const last = batch.length - 1;
@@ -33,7 +38,7 @@ export class TruncationWatch {
     this.#isGiven = true;
   }
 
-  /** Notes that a filter by time has skipped the records below `offset` unread, while the stream was in `epoch`. */
+  /** Notes that the reader stands at `offset`, and knows only that no record below it has a higher `epoch`. */
   skipped(offset: number, epoch: number): void {
     this.#last = { offset: offset - 1, epoch };
     this.#isGiven = false;

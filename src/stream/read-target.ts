@@ -8,7 +8,7 @@ import type { StreamState, StreamTail } from './tail.ts';
 export type ReadStart = Omit<CursorStart, 'found'>;
 
 /** For a follower that may have to go on in another reading before it has had a record. */
-export interface StartWatch extends Pick<CursorTarget, 'givesUp'> {
+export interface StartWatch extends Pick<CursorTarget, 'placeWatch'> {
   /** When an earlier reading began that never found its start: `next` and `last` mean those of that time. */
   readonly begunAt?: number | undefined;
   /** For whom a reading from an offset goes on. It is told of expired tombstones. */
@@ -30,7 +30,7 @@ export class ReadStream implements CursorTarget {
   readonly name: string;
   readonly handle: ReadHandle;
   readonly watch: StartWatch | undefined;
-  readonly givesUp: CursorTarget['givesUp'];
+  readonly placeWatch: CursorTarget['placeWatch'];
   /** As `StreamTail.assignedEnd`. */
   readonly assigned: StoredEnd;
   readonly #state: StreamState;
@@ -41,7 +41,7 @@ export class ReadStream implements CursorTarget {
     this.name = state.name;
     this.handle = handle;
     this.watch = watch;
-    this.givesUp = watch?.givesUp;
+    this.placeWatch = watch?.placeWatch;
     this.assigned = tail.assignedEnd(state);
     this.#state = state;
     this.#tail = tail;

@@ -75,10 +75,10 @@ function cursorAt(
   const isResumed = typeof from === 'object' && 'reference' in from;
   const reference = isResumed ? from.reference : stream.watch?.consumer;
   if (reference === undefined) return stepsFrom(context, stream, start, options, halt);
-  const { streamId, name, givesUp } = stream;
+  const { streamId, name, placeWatch } = stream;
   const skipped = telling(context, stream, reference, options);
   const expired = new ExpiredTombstones(context.coordinator, streamId, reference, skipped);
-  const target = { streamId, name, reached: stream.reached.bind(stream), givesUp, expired };
+  const target = { streamId, name, reached: stream.reached.bind(stream), placeWatch, expired };
   if (!isResumed) return stepsFrom(context, target, start, options, halt);
   const { signal, limit, follow, reuse, onCaughtUp } = options;
   const onTrimmed = skipsTrimmed(options) ? 'skip' : 'error';

@@ -63,15 +63,15 @@ export function readTime(text: string, mended: string = text): Time {
   throw invalid(`it would be ${new Date(timestamp).toISOString()}: ${fix}`);
 }
 
-/** As `readTime`, or a duration such as `1h`, which stands for the time so long ago. */
-export function readBound(text: string, mended: string = text): Time {
+/** As `readTime`, or a duration such as `1h`, which stands for the time so long before `now`. */
+export function readBound(text: string, mended: string = text, now: number = systemClock.now()): Time {
   try {
     return readTime(text, mended);
   } catch (error) {
     if (text.startsWith('-') && DURATION.test(text.slice(1)))
       throw invalid('write a duration without a sign, such as 1h for an hour ago');
     if (!DURATION.test(text)) throw error;
-    return { timestamp: systemClock.now() - readDuration(text, 0), isRelative: true };
+    return { timestamp: now - readDuration(text, 0), isRelative: true };
   }
 }
 

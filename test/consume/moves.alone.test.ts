@@ -151,11 +151,11 @@ for (const mode of MODES) {
   scenario(mode, 'stream', 'a trim between the start and the first read is reported', async (scene, t) => {
     const { gaps, skipped } = gapsIn();
     const stream = await scene.streamOf('a');
-    const readBatches = stream.readBatches.bind(stream);
+    const readWatched = stream.readWatched.bind(stream);
     await interruptFirst(scene);
-    t.mock.method(stream, 'readBatches', async function* (options: object) {
+    t.mock.method(stream, 'readWatched', async function* (...call: Parameters<typeof readWatched>) {
       await stream.trim(3);
-      yield* readBatches(options);
+      yield* readWatched(...call);
     });
     assert.deepEqual([await scene.run(String, undefined, { skipped }), gaps], [['a2'], [0, 1, 2, 3]]);
   });

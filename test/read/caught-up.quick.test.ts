@@ -91,7 +91,7 @@ for (const kind of ['stream', 'feed']) {
       const error = new MillraceError('ERR_MILLRACE_UNAVAILABLE', 'the commit failed');
       const onCaughtUp = () => Promise.reject(error);
       await assert.rejects(from.readBatches({ follow: true, onCaughtUp }).next(), error);
-      assert.throws(() => from.readBatches({ onCaughtUp }), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'follow'));
+      await assert.rejects(from.readBatches({ onCaughtUp }).next(), error);
       const wrong = { follow: true, onCaughtUp: 1 as never };
       assert.throws(() => from.read(wrong), coded('ERR_MILLRACE_INVALID_ARGUMENT', 'onCaughtUp'));
     });

@@ -60,7 +60,9 @@ for (const options of [{ wal: ring }, { wal: false, diskless: { ...ring, interva
       assert.deepEqual(await offsetsOf(feed.read(filter)), offsets);
       for (const source of [stream, feed]) {
         assert.deepEqual(await offsetsOf(source.read({ ...filter, limit: 50 })), offsets.slice(0, 50));
-        const resumed = await offsetsOf(source.read({ ...filter, from: { reference: 'c' }, to: 5_000 }));
+        const resumed = await offsetsOf(
+          source.read({ ...filter, from: { reference: 'c' }, to: 5_000, onTrimmed: 'error' }),
+        );
         assert.deepEqual(
           resumed,
           offsets.filter((offset) => offset >= 3_000 && offset < 5_000),
@@ -89,7 +91,7 @@ test('followers with other filters each get their records, and are told that the
   await stream.append('{"n":0}');
   const followers = [stream, feed].flatMap((source) =>
     [1, 2].map((n) => {
-      const { promise, resolve } = Promise.withResolvers<void>();
+      const { promise, resolve } = Promise.withResolvers<number>();
       return {
         promise,
         offsets: offsetsOf(source.read({ where: { n }, follow: true, limit: 2, onCaughtUp: resolve })),

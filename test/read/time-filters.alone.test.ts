@@ -211,8 +211,9 @@ for (const isShared of [false, true]) {
     const written = await withRuns(store, [[1], [50], [2], [0, 50], [50]]);
     const stream = await (shared?.reader ?? store).stream('s');
     const seen: string[] = [];
+    const onCaughtUp = (next: number) => next === 6 && seen.push('told');
     const follow = async (): Promise<void> => {
-      const options = { since: 1, until: 10, limit: 3, follow: true, reuse: true, onCaughtUp: () => seen.push('told') };
+      const options = { since: 1, until: 10, limit: 3, follow: true, reuse: true, onCaughtUp };
       for await (const batch of stream.readBatches(options)) seen.push(`${Number(batch.value(0))} ${batch.caughtUp}`);
     };
     const following = follow();
@@ -253,15 +254,12 @@ test('a follower that has had no match yet hears of a trim that overtakes it', a
   );
 });
 
-test('a follower hears of a truncation of records that it has skipped', async (t) => {
+test('a follower goes back after a truncation of records that it has skipped', async (t) => {
   const store = await openInThread(t, OPTIONS);
   const stream = await withRuns(store, [[50], [50, 50]]);
   const onCaughtUp = async (): Promise<void> => {
     await stream.truncate({ after: 0 });
     await append(stream, [1, 1, 1]);
   };
-  await assert.rejects(
-    stream.read({ until: 10, follow: true, onCaughtUp }).next(),
-    coded('ERR_MILLRACE_STREAM_TRUNCATED'),
-  );
+  assert.deepEqual(await offsetsOf(stream.read({ until: 10, follow: true, limit: 3, onCaughtUp })), [1, 2, 3]);
 });

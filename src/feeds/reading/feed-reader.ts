@@ -2,7 +2,7 @@
 import { READ_COST } from '../../base/loop-share.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import { checkOffset, outOfRange } from '../../errors/offset-checks.ts';
-import { checkReadable } from '../../read/cursor.ts';
+import { checkReadable, type PlaceWatch } from '../../read/cursor.ts';
 import { BatchIterator } from '../../read/reading.ts';
 import type { Halt } from '../../read/halt.ts';
 import { LostObjects } from '../../read/lost-objects.ts';
@@ -40,13 +40,10 @@ export interface ReadFeed extends ToldFeed {
   /** Throws `error` as users should see it. */
   fail(error: unknown): never;
   storedPosition(reference: string): Promise<number | undefined>;
-  /** Called before a batch is handed out. All positions below `nextPosition` are then known to exist. */
+  /** Called as the reader moves. All positions below `nextPosition` are then known to exist. */
   reached(nextPosition: number): void;
-  /**
-   * Decides whether a filtered read ends early at `position`, because it has worked too long on records that do not
-   * match the filter. `passedBytes` measures that work, in the units of `RECORD_COST`.
-   */
-  readonly givesUp?: ((position: number, passedBytes: number) => boolean) | undefined;
+  /** Told the place of a filtered read at its start and after each window. Every gap before it has been reported. */
+  readonly looked?: PlaceWatch['looked'] | undefined;
 }
 
 /**
@@ -87,8 +84,8 @@ class FeedCursor {
   /** The work spent on records that the filter has rejected, in the units of `RECORD_COST`. */
   #passedBytes = 0;
   #hasGivenUp = false;
-  /** Whether the caller's `onCaughtUp` was called since the caller last got a record or a report of missed ones. */
-  #hasToldCaughtUp = false;
+  /** The position with which the caller's `onCaughtUp` was last called. */
+  #toldPosition = -1;
   #watch: IndexWatch | undefined;
 
   constructor(context: StreamContext, feed: ReadFeed, settings: Settings, halt: Halt, missed?: MissedRecords) {
@@ -103,19 +100,25 @@ class FeedCursor {
   }
 
   async *batches(): AsyncGenerator<SkippingWindow> {
-    const { from, to, follow, signal } = this.#settings;
+    const { from, to, follow, signal, filter } = this.#settings;
     const forget = follow ? interruptAtEnd(this.#context.closing, signal, this.#halt) : undefined;
     try {
       // A read that starts at the feed's end (`from: 'next'`) fails in an outage, even with `follow`. If it waited, it
       // would skip the records committed during the wait.
       this.#position = await this.#persist(() => this.#start(), follow && from !== 'next');
+      const start = this.#position;
+      this.#tellPlace();
       while (this.#left > 0 && this.#position < to && !this.#hasGivenUp) {
         const end = await this.#persist(() => this.#lookForEnd());
         const hasMore = this.#position < end;
         if (hasMore) yield* this.#serveWindow(end);
-        else if (!follow) return;
-        if (this.#position >= end) await this.#tellCaughtUp();
-        if (!hasMore) await this.#halt.follower.sleep();
+        if (this.#position >= end) {
+          if (follow && filter !== undefined && this.#position > start) this.#missed?.keptUp();
+          await this.#tellCaughtUp();
+        }
+        if (hasMore) continue;
+        if (!follow) return;
+        await this.#halt.follower.sleep();
       }
     } catch (error) {
       this.#feed.fail(error);
@@ -138,7 +141,6 @@ class FeedCursor {
     await loopShare.pause(READ_COST + SLOT_COST * plan.slots);
     while (window.slot < held.end && (await this.#persist(() => window.prepare(this.#left)))) {
       this.#feed.reached(plan.nextPosition);
-      this.#hasToldCaughtUp = false;
       if (this.#missed?.admits(window.slot) !== false) yield window;
       this.#missed?.check();
       records += window.taken;
@@ -157,8 +159,9 @@ class FeedCursor {
     if (this.#halt.isSet) return;
     const end = Math.min(feedEnd, this.#settings.to);
     if (this.#seeker?.isDue(this.#position, end) === true) await this.#seek(this.#seeker, end);
-    if (this.#position < end && !this.#givesUp(window)) return;
-    if (this.#missed?.report() === true) this.#hasToldCaughtUp = false;
+    this.#passedBytes += held.passedBytes + SLOT_COST * plan.slots;
+    if (this.#position >= end) this.#missed?.report();
+    this.#tellPlace();
   }
 
   /** Moves past the positions whose records lie outside the filter's times. Windows then start small again. */
@@ -169,11 +172,12 @@ class FeedCursor {
     this.#position = position;
   }
 
-  #givesUp({ plan, held }: SkippingWindow): boolean {
-    if (this.#settings.filter === undefined) return false;
-    this.#passedBytes += held.passedBytes + SLOT_COST * plan.slots;
-    this.#hasGivenUp = this.#feed.givesUp?.(this.#position, this.#passedBytes) === true;
-    return this.#hasGivenUp;
+  #tellPlace(): void {
+    const { looked } = this.#feed;
+    if (looked === undefined || this.#settings.filter === undefined) return;
+    // A caller that went on from the place would never hear of a gap before it.
+    this.#missed?.report();
+    this.#hasGivenUp = looked({ next: this.#position, epoch: 0, passedBytes: this.#passedBytes }) === true;
   }
 
   async #start(): Promise<number> {
@@ -234,10 +238,11 @@ class FeedCursor {
 
   #tellCaughtUp(): unknown {
     const { onCaughtUp } = this.#settings;
-    if (onCaughtUp === undefined || this.#hasToldCaughtUp) return undefined;
+    if (onCaughtUp === undefined || this.#position === this.#toldPosition) return undefined;
     this.#check();
-    this.#hasToldCaughtUp = true;
-    return onCaughtUp();
+    this.#toldPosition = this.#position;
+    this.#feed.reached(this.#position);
+    return onCaughtUp(this.#position);
   }
 
   /**

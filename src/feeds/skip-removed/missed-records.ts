@@ -148,6 +148,14 @@ export class MissedRecords {
     return this.#failure === undefined;
   }
 
+  /**
+   * Called when a follower with a filter has passed records and caught up. It then counts as having delivered one, so
+   * that `onTrimmed: 'error'` holds without a match. It is past `silentEnd` by then, so no seek is affected.
+   */
+  keptUp(): void {
+    this.#hasDelivered = true;
+  }
+
   check(): void {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
@@ -161,9 +169,9 @@ export class MissedRecords {
     this.announce();
   }
 
-  /** Reports the open gap, and closes it. Returns whether there was one. */
-  report(): boolean {
-    if (this.#to === 0) return false;
+  /** Reports the open gap, if there is one, and closes it. */
+  report(): void {
+    if (this.#to === 0) return;
     const from = this.#from;
     const to = this.#to;
     const gone = this.#removed;
@@ -175,7 +183,6 @@ export class MissedRecords {
     (this.#unannounced ??= { from, to }).to = to;
     if (this.#window === undefined || this.#events++ < WINDOW_EVENTS_MAX) this.announce();
     this.#skipped?.(from, to);
-    return true;
   }
 
   /** Emits `overtaken` for the reported gaps that have had no event, if the reader has a consumer's name. */

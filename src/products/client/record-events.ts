@@ -1,6 +1,7 @@
 /** Parses the server-sent events of a follower. */
-import { type HistoryToken, objectIn } from './client.ts';
+import { objectIn } from './client.ts';
 
+const ID = 'id: ';
 const DATA = 'data: ';
 
 /** Server-sent events as the server writes them: the data of each is one line. */
@@ -9,22 +10,22 @@ export class RecordEvents {
   problem: string | undefined;
   /** Whether the server has sent all that was asked for. */
   hasEnded: boolean = false;
-  readonly #history: HistoryToken;
+  /** The id with which to connect again, if the answer has had one. */
+  lastId: string | undefined;
   readonly #skipped: (gap: object) => void;
   #event = '';
   /** Of the event that is arriving: it counts only together with its record. */
-  #token: string | undefined;
+  #id: string | undefined;
 
-  constructor(history: HistoryToken, skipped: (gap: object) => void) {
+  constructor(skipped: (gap: object) => void) {
     this.#skipped = skipped;
-    this.#history = history;
   }
 
   recordsIn(lines: readonly string[]): string[] {
     const records: string[] = [];
     for (const line of lines) {
-      if (line.startsWith('id: ')) this.#token = line.split(':')[2];
-      else if (this.#token !== undefined) this.#history.token = this.#token;
+      if (line.startsWith(ID)) this.#id = line.slice(ID.length);
+      else this.lastId = this.#id;
       if (line === '' || line.startsWith('event: ')) this.#event = line;
       else if (!line.startsWith(DATA)) continue;
       else if (this.#event === '') records.push(line.slice(DATA.length));

@@ -41,8 +41,10 @@ interface Plan {
 
 export class Backlog {
   readonly queues: Map<string, Queue>;
-  /** The place behind the last record that was added. */
+  /** The place behind the last record that was added, or that the filter has passed over. */
   next = 0;
+  /** How many records this run has added. */
+  added = 0;
   /** The last one, until it is saved. */
   failure: FailedAttempt | undefined;
   readonly #loader: Loader;
@@ -58,7 +60,6 @@ export class Backlog {
   /** What earlier runs have finished, and this one has yet to read past. */
   #inherited: Span[] = [];
   #inheritedRecords = 0;
-  #read = 0;
   /** The work time at which the first record that the last save has left in memory becomes slow. */
   #slowAt = Infinity;
   #holdsUpKey = false;
@@ -125,7 +126,7 @@ export class Backlog {
   /** Returns the record's queue if nothing is ahead of it there. */
   add(record: SourceRecord, since: number): Queue | undefined {
     const place = placeOf(record);
-    const index = this.#read++;
+    const index = this.added++;
     this.next = place + 1;
     while ((this.#inherited[0]?.[1] ?? Infinity) <= place) this.#inherited.shift();
     if ((this.#inherited[0]?.[0] ?? Infinity) <= place) return void (this.#inheritedRecords -= 1);
@@ -283,7 +284,7 @@ export class Backlog {
     const [, first] = required(spans.shift(), 'the first span begins before all records');
     if (spans.length + unfinished.length === 0) return { offset: first - 1, finished: undefined };
     // They are counted, because some places have no record.
-    const handled = this.#read - (unfinished[0]?.index ?? this.#read) - unfinished.length;
+    const handled = this.added - (unfinished[0]?.index ?? this.added) - unfinished.length;
     const unread = within(spans, this.next, Infinity).reduce((sum, [start, end]) => sum + end - start, 0);
     const records = handled + Math.max(0, Math.min(unread, this.#inheritedRecords));
     const { epoch } = this.#consumer;

@@ -9,7 +9,7 @@ import type { SourceRecord } from './format.ts';
 import type { Settings } from './options.ts';
 import { WorkTime } from './work-time.ts';
 
-type Range = Pick<FeedReadOptions, 'to' | 'limit' | 'skipped' | 'signal'> & { readonly from: number };
+type Range = Omit<FeedReadOptions, 'from' | 'follow' | 'onTrimmed'> & { readonly from: number };
 
 /** A batch of a stream, which has `frameBytes`, or of a feed, which has `position`. */
 export interface Records extends Iterable<SourceRecord> {

@@ -1,9 +1,11 @@
 /** Gives free slots to the queues that are ready and to new records, in turns. */
 import { onAbort } from '../../base/abort-listeners.ts';
+import { assert } from '../../base/assert.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { Signal } from '../../base/signal.ts';
 import { Turns } from '../../base/turns.ts';
+import type { ReadPlace } from '../../internal.ts';
 import { Attempts, type Parts } from './attempts.ts';
 import { isSuspect, timeAlone } from './caution.ts';
 import type { Records } from './consumer.ts';
@@ -50,6 +52,15 @@ export class Dispatcher {
   readonly onCaughtUp = (): void => {
     this.#isCaughtUp = true;
     this.#dispatch();
+  };
+
+  /** A filtered read has looked this far. It asks for no batch until the last one is in the backlog. */
+  readonly looked = ({ next }: ReadPlace): void => {
+    const { backlog, saver } = this.#parts;
+    assert(this.#intake === undefined, 'the place passes no match that the backlog lacks');
+    if (next <= backlog.next) return;
+    backlog.next = next;
+    saver.noteChange();
   };
 
   /** Resolves when the consumer has stopped, and its handlers have ended or timed out. */
@@ -138,9 +149,10 @@ export class Dispatcher {
   readonly #stopAtEnd = (): Promise<boolean> => {
     const { consumer, backlog } = this.#parts;
     return consumer.patiently(async () => {
-      const from = backlog.next;
-      for await (const [record] of consumer.read({ from, limit: 1 })) if (record !== undefined) return false;
-      if (this.#isIdle && from === backlog.next) consumer.stop(undefined);
+      const { next: from, added } = backlog;
+      const range = { ...consumer.settings.filter, from, limit: 1, signal: consumer.stopping };
+      for await (const [record] of consumer.read(range)) if (record !== undefined) return false;
+      if (this.#isIdle && added === backlog.added) consumer.stop(undefined);
       return true;
     });
   };

@@ -1,7 +1,7 @@
 /** Brings a consumer that starts in line with its stored offset, which may have been set, truncated or forgotten. */
 import { rangeOf } from '../../internal.ts';
 import type { Backlog } from './backlog.ts';
-import type { Consumer, Records } from './consumer.ts';
+import type { Consumer } from './consumer.ts';
 import { decodeSpans, encodeSpans, outside, type Span, within } from './finished.ts';
 import type { Summary } from './format.ts';
 import type { Journal } from './journal.ts';
@@ -96,23 +96,6 @@ async function finishedOf(consumer: Consumer, { offset, finished }: Summary): Pr
     }
   }
   return { spans: within(spans, 0, keptTo), end: to };
-}
-
-/** Without a stored offset, the read of a stream does not report what a trim removes before its first record. */
-export async function* withFirstGap(
-  consumer: Consumer,
-  backlog: Backlog,
-  batches: AsyncIterable<Records>,
-): AsyncGenerator<Records> {
-  let isFirst = true;
-  for await (const records of batches) {
-    if (isFirst && records.offset(0) > 0) {
-      const end = Math.min(records.offset(0), await consumer.patiently(() => firstPlace(consumer)));
-      for (const gap of backlog.unfinishedIn(0, end)) consumer.missed(...gap);
-    }
-    isFirst = false;
-    yield records;
-  }
 }
 
 export function storedOffset({ source, settings }: Consumer): Promise<number | undefined> {

@@ -4,13 +4,12 @@ import { finishesWithin } from '../../base/bounded-wait.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { warn } from '../../errors/warnings.ts';
 import type { Store } from '../../index.ts';
-import { type ConsumerSource, rangeOf } from '../../internal.ts';
+import { type ConsumerSource, rangeOf, type ReadStart } from '../../internal.ts';
 import type { Overdue } from './attempts.ts';
 import { Caution } from './caution.ts';
 import { Consumer, isOutage } from './consumer.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { alreadyRunning, noteSurvival, watch } from './instances.ts';
-import { withFirstGap } from './moves.ts';
 import type { Settings } from './options.ts';
 import { type Takeover, takeLease, recover } from './recovery.ts';
 import { Retries } from './retries.ts';
@@ -160,18 +159,26 @@ async function runUntilStopped(consumer: Consumer, instance: Instance): Promise<
 }
 
 async function handleRecords(consumer: Consumer, takeover: Takeover, { isResumed, overdue }: Instance): Promise<void> {
-  const [{ source, feed, stopping: signal }, { reference }] = [consumer, consumer.settings];
+  const { source, feed, stopping: signal } = consumer;
+  const { reference, filter } = consumer.settings;
   const { summary } = takeover.journal;
   const backlog = await recover(consumer, takeover, isResumed);
   const [caution, retries] = [new Caution(summary), new Retries(consumer, summary)];
   const saver = new Saver(consumer, backlog, takeover.journal, caution);
   const dispatcher = new Dispatcher({ consumer, backlog, saver, caution, retries, overdue });
-  const [{ onCaughtUp }, { skipped }] = [dispatcher, backlog];
-  const options = { from: { reference }, follow: true, onTrimmed: 'skip', skipped, signal, onCaughtUp } as const;
+  const { onCaughtUp, looked } = dispatcher;
+  const { skipped } = backlog;
+  const options = { ...filter, from: { reference }, follow: true, skipped, signal, onCaughtUp };
   // Without a position, a feed would take the consumer for a new one, which has missed nothing.
   const from = takeover.before !== undefined && summary.offset < 0 ? 0 : options.from;
-  const batches = feed?.readBatchesFor(reference, { ...options, from }) ?? source.stream.readBatches(options);
-  await dispatcher.run(feed === undefined && summary.offset < 0 ? withFirstGap(consumer, backlog, batches) : batches);
+  // Without a stored offset, the read of a stream silently starts behind what a trim has removed since the recovery.
+  const started = ({ firstOffset }: ReadStart): void => {
+    if (summary.offset < 0) for (const gap of backlog.unfinishedIn(0, firstOffset)) consumer.missed(...gap);
+  };
+  await dispatcher.run(
+    feed?.readBatchesFor(reference, { ...options, from }, { looked }) ??
+      source.stream.readWatched(options, { started, placeWatch: { looked, storesPlace: true } }),
+  );
   await saver.saveIfDue('stop');
 }
 

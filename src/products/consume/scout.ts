@@ -30,8 +30,12 @@ export class Scout {
   look(): Promise<boolean> {
     return this.#consumer.patiently(async () => {
       const [from, signal] = [Math.max(this.#next, this.#backlog.next), this.#consumer.stopping];
+      const { filter } = this.#consumer.settings;
+      // Otherwise each look would scan the records behind the last match again.
+      const onCaughtUp = (next: number): void => void (this.#next = next);
+      const range = { ...filter, from, limit: RECORDS_PER_LOOK, signal, onCaughtUp };
       let seen = 0;
-      for await (const records of this.#consumer.read({ from, limit: RECORDS_PER_LOOK, signal })) {
+      for await (const records of this.#consumer.read(range)) {
         for (const record of records) {
           this.#places.set(queueIdOf(record), placeOf(record));
           this.#next = placeOf(record) + 1;

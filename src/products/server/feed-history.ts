@@ -3,7 +3,7 @@
  * `<store>-<index id>.0`, and then the fingerprint of its last record if it has one.
  */
 import { loadChecksum } from '../../codec/checksum.ts';
-import { MillraceError } from '../../errors/millrace-error.ts';
+import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { Feed, FeedReadFrom } from '../../index.ts';
 import { feedLineOf } from '../lines/record-lines.ts';
 import { fingerprintOf } from './evidence.ts';
@@ -16,8 +16,8 @@ const TOKEN = /^(?<identity>[\da-f]+-\d+)\.[\da-f]+(?:\.(?<last>-?\d{1,16}(?:\.[
 export interface FeedToken {
   /** Without a fingerprint. */
   readonly plain: string;
-  /** With the fingerprint that the reader has brought for its start. */
-  readonly atStart: string;
+  /** What follows `plain` at the reader's start: a dot and the fingerprint that it has brought, or nothing. */
+  readonly evidence: string;
 }
 
 /**
@@ -40,7 +40,18 @@ export async function checkedFeedToken(
     throw rolledBack(feed.name, from);
   const plain = `${identity}.0`;
   exchange.response.setHeader(HISTORY_HEADER, plain);
-  return { plain, atStart: last === undefined ? plain : `${plain}.${last}` };
+  return { plain, evidence: last === undefined ? '' : `.${last}` };
+}
+
+/** The evidence for a reader at `to`. It is empty if the record before has been removed, or cannot be read now. */
+export async function feedEvidenceBelow(exchange: Exchange, feed: Feed, to: number): Promise<string> {
+  try {
+    for await (const record of feed.read({ from: to - 1, to, signal: exchange.gone }))
+      return `.${fingerprintOf(record.timestamp, feedLineOf(record))}`;
+  } catch (error) {
+    if (!isMillraceError(error)) throw error;
+  }
+  return '';
 }
 
 /** Whether the record right before `to` is `last`, or has been removed. */

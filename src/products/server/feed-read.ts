@@ -1,16 +1,17 @@
 /** `GET /v1/feeds/{feed}/records`: a range of a feed as lines. */
 import { quote } from '../../errors/quote.ts';
 import type { Feed, FeedReadFrom } from '../../index.ts';
-import type { FilterOptions } from '../../internal.ts';
+import { type FilterOptions, hasFilter, type ReadPlace } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { feedLinesOf, groupsOf } from '../lines/record-lines.ts';
 import { feedOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkedFeedToken } from './feed-history.ts';
+import { FilteredPage } from './filtered-page.ts';
 import { tokenOf } from './history.ts';
 import { Page, type PageSource } from './page.ts';
 import { badRequest } from './problem.ts';
-import { consumerOf, filterOf, pageLimitOf, sendPage, usualStart } from './read.ts';
+import { consumerOf, filterOf, nowOf, pageLimitOf, sendPage, usualStart } from './read.ts';
 
 export interface FeedRange extends FilterOptions {
   readonly from: FeedReadFrom;
@@ -24,22 +25,23 @@ export interface Gap {
   readonly to: number;
 }
 
-type GivesUp = (position: number, passedBytes: number) => boolean;
-
 export async function readFeedRange(exchange: Exchange): Promise<void> {
   const feed = await feedOf(exchange.context.store, exchange.parameter('feed'));
-  const range = feedRangeOf(exchange, 'first');
+  const now = nowOf(exchange);
+  const range = feedRangeOf(exchange, 'first', now);
   await checkedFeedToken(exchange, feed, tokenOf(exchange), range.from);
-  const source = new FeedSource(exchange, feed, range, (position, bytes) => page.givesUp('from', position, bytes));
-  const page: Page = new Page(source, pageLimitOf(exchange));
-  await sendPage(exchange, page, () => source.headers());
+  const limit = pageLimitOf(exchange);
+  const filtered = hasFilter(range) ? new FilteredPage(range, now) : undefined;
+  const source = new FeedSource(exchange, feed, range, filtered);
+  const headers = (): Record<string, string> | undefined => source.headers();
+  await (filtered?.send(exchange, source, limit, headers) ?? sendPage(exchange, new Page(source, limit), headers));
 }
 
 /** What the query says of the range: `from` or `consumer`, `to`, `onTrimmed` and the filter. */
-export function feedRangeOf(exchange: Exchange, fallback: 'first' | 'next'): FeedRange {
+export function feedRangeOf(exchange: Exchange, fallback: 'first' | 'next', now: number | undefined): FeedRange {
   const to = exchange.queryNumber('to', Infinity, 0, Number.MAX_SAFE_INTEGER);
   const onTrimmed = exchange.queryChoice('onTrimmed', 'skip', ['error', 'skip']);
-  const range = { ...filterOf(exchange), to, onTrimmed };
+  const range = { ...filterOf(exchange, now), to, onTrimmed };
   const from = consumerOf(exchange) ?? exchange.query('from') ?? usualStart(range, fallback);
   if (typeof from === 'object' || from === 'first' || from === 'next') return { ...range, from };
   if (!/^\d/.test(from)) throw badRequest(400, `from of a feed must be first, next or a position, got ${quote(from)}`);
@@ -52,14 +54,14 @@ class FeedSource implements PageSource {
   readonly #exchange: Exchange;
   readonly #feed: Feed;
   readonly #range: FeedRange;
-  readonly #givesUp: GivesUp;
+  readonly #filtered: FilteredPage | undefined;
   /** Whether the page ends before a gap that its header has not named. Other clients count on a full page. */
   readonly #endsEarly: boolean;
   /** From the first to the last position that the page has skipped. */
   #skipped: Gap | undefined;
 
-  constructor(exchange: Exchange, feed: Feed, range: FeedRange, givesUp: GivesUp) {
-    this.#givesUp = givesUp;
+  constructor(exchange: Exchange, feed: Feed, range: FeedRange, filtered: FilteredPage | undefined) {
+    this.#filtered = filtered;
     this.#exchange = exchange;
     this.#feed = feed;
     this.#range = range;
@@ -73,15 +75,22 @@ class FeedSource implements PageSource {
     // One record beyond the page is read too. The gap in front of it belongs to the next page.
     let left = pageLimitOf(this.#exchange);
     const reading = context.feedReadings.of(this.#feed, this.#exchange.query('reading'), response);
-    const server = { givesUp: this.#givesUp, reading };
-    const batches = this.#feed.readBatchesFor(undefined, { ...this.#range, limit, skipped, signal }, server);
+    const looked = (place: ReadPlace): boolean | undefined => {
+      this.#note(takeGaps(gaps, place.next));
+      return this.#filtered?.looked(place);
+    };
+    const batches = this.#feed.readBatchesFor(
+      undefined,
+      { ...this.#range, limit, skipped, signal },
+      { looked, reading },
+    );
     for await (const group of groupsOf(batches)) {
       const passed = takeGaps(gaps, group[Math.min(left, group.length) - 1]?.position ?? 0);
       if (passed.length > 0 && this.#endsEarly && response.headersSent) return;
       this.#note(passed);
       left -= group.length;
       const texts = (count: number): string[] => [feedLinesOf(group.slice(0, count))];
-      yield { first: group[0]?.position ?? 0, length: group.length, texts };
+      yield { length: group.length, placeOf: (index) => group[index]?.position ?? 0, texts };
     }
     if (left >= 0) this.#note(gaps);
   }

@@ -1,23 +1,32 @@
-/** Where a follower stands, as the event id that brings it back there. */
+/**
+ * Where a follower of a stream stands, as the event id that brings it back there. The id's place is the offset before
+ * the next record. A sign marks a start that the server chose: it still parses as a number, but the client is not held
+ * to it as to a record's id. An id without a place has the time at which the follower first asked.
+ */
+import { required } from '../../base/assert.ts';
 import { systemClock } from '../../base/clock.ts';
-import { quote } from '../../errors/quote.ts';
 import type { ReadFrom, RecordBatch } from '../../index.ts';
-import type { ReadStart } from '../../internal.ts';
+import type { ReadPlace, ReadStart } from '../../internal.ts';
+import { endOfId, type EventId, type LastSent, withEvidence } from './event-id.ts';
 import { RETRY } from './events.ts';
 import { type Evidence, fingerprintOf, suffixOf } from './evidence.ts';
 import { type StreamHistory, NO_HISTORY } from './history.ts';
-import { badRequest } from './problem.ts';
 
-/**
- * The offset before the next record, or the time at which a follower first asked for `next` or `last`. A sign marks a
- * start that the server chose: it still parses as a number, but the client is not held to it as to a record's id.
- * Unless the client declines it, a history token follows the offset.
- */
-const ID = /^(?:(?<offset>-1|\+?\d{1,16})(?::(?<token>.+))?|@(?<time>\d{1,16}))$/;
+interface FollowRequest {
+  /** The start that the query asks for. */
+  readonly asked: ReadFrom;
+  readonly lastId: EventId;
+  /** It counts if `lastId` has no token. */
+  readonly token: string | undefined;
+  /** Whether the client may be given a time in place of `next` or `last`. */
+  readonly takesTime: boolean;
+  /** The time from which the query's durations count back, if it has any. */
+  readonly now: number | undefined;
+}
 
 export class FollowPosition {
   /** Where the request starts: behind the last id that the client has seen, wherever it began. */
-  readonly from: ReadFrom;
+  from: ReadFrom;
   /** The consumer in the query, also where an id gives the offset. */
   readonly consumer: string | undefined;
   /** Set when an earlier request could not be told its offset. */
@@ -25,7 +34,7 @@ export class FollowPosition {
   /** Whether the client comes back with a start that the server chose, and has had no record. */
   readonly resumesStart: boolean;
   /** The history token that the client has brought; `undefined` if it takes no part in that. */
-  readonly token: string | undefined;
+  token: string | undefined;
   /** Known once the token is checked. */
   history: StreamHistory | undefined;
   #isChosen: boolean;
@@ -38,27 +47,28 @@ export class FollowPosition {
   #evidence: Evidence | undefined;
   /** Of the records that were sent. */
   #ceiling = -Infinity;
-  #hasDelivered = false;
+  /** Whether the client has had an id beyond that of its start. */
+  #hasMoved = false;
+  /** As in an id. It is unset while that is the record just before `#next`. */
+  #lastSent: LastSent | undefined;
   readonly #since: number | undefined;
+  readonly #now: number | undefined;
 
-  /** `takesTime`: whether the client may be given a time as an id. `given` counts if `lastId` has no token. */
-  constructor(asked: ReadFrom, lastId: string, takesTime: boolean, given: string | undefined) {
-    const id = ID.exec(lastId)?.groups;
-    if (id === undefined && lastId !== '') {
-      throw badRequest(400, `Last-Event-ID must be a record offset or an id sent by this route, got ${quote(lastId)}`);
-    }
-    const { offset, time, token = given } = id ?? {};
-    this.token = token;
+  constructor({ asked, lastId, token, takesTime, now }: FollowRequest) {
+    const { place: offset, time } = lastId;
+    this.token = lastId.token ?? token;
+    this.#lastSent = lastId.lastSent;
+    this.#now = now;
     this.consumer = typeof asked === 'object' && 'reference' in asked ? asked.reference : undefined;
-    this.#isChosen = typeof asked !== 'number' && !/^\d/.test(lastId);
+    this.#isChosen = typeof asked !== 'number' && !/^\d/.test(offset ?? '');
     // `first` is found again, wherever it is by now.
     const resumes = offset !== undefined && !(this.#isChosen && asked === 'first');
     this.resumesStart = resumes && this.#isChosen;
     this.from = resumes ? Number(offset) + 1 : asked;
-    this.begunAt = time === undefined ? undefined : Number(time);
+    this.begunAt = offset === undefined ? time : undefined;
     this.#next = typeof this.from === 'number' ? this.from : undefined;
     const isMoving = asked === 'next' || asked === 'last';
-    this.#since = isMoving && takesTime ? (this.begunAt ?? systemClock.now()) : undefined;
+    this.#since = now ?? (isMoving && takesTime ? (this.begunAt ?? systemClock.now()) : undefined);
   }
 
   /** The offset of the next record, as far as no record has been sent. */
@@ -71,6 +81,23 @@ export class FollowPosition {
     return this.#isChosen;
   }
 
+  /** One past the last record that the client was sent, if its id lies beyond that. */
+  get sentEnd(): number | undefined {
+    return this.#lastSent && this.#lastSent.place + 1;
+  }
+
+  /**
+   * Goes back behind the last record that was sent, because later ones have changed. If a trim has removed that one, it
+   * goes back to the log start instead, since the client has looked at the records below.
+   */
+  goBack(firstOffset: number): void {
+    const { place, evidence } = required(this.#lastSent, 'the id names the last record that was sent');
+    this.#next = Math.max(place + 1, Math.min(firstOffset, this.#next ?? 0));
+    this.from = this.#next;
+    this.token &&= withEvidence(this.token, this.#next === place + 1 ? evidence : '');
+    if (this.#next === place + 1) this.#lastSent = undefined;
+  }
+
   /** The records that are sent then say nothing of the latest time below them. */
   passesLaterRecords(): void {
     this.#ceiling = Infinity;
@@ -78,18 +105,37 @@ export class FollowPosition {
 
   delivered(): void {
     this.#isChosen = false;
-    this.#hasDelivered = true;
+    this.#hasMoved = true;
   }
 
   /** The id of the next record to be sent, whose data is `line`. */
-  idOf(batch: RecordBatch, index: number, line: string): number | string {
-    if (this.history === undefined) return batch.offset(index);
+  idOf(batch: RecordBatch, index: number, line: string): string {
+    const place = batch.offset(index);
+    if (this.history === undefined) return place + endOfId(undefined, this.#now);
     const timestamp = batch.timestamp(index);
     this.#ceiling = Math.max(this.#ceiling, timestamp);
     // No record lies below offset 0, and those below a start by time are earlier than the first that is sent.
     const below = (this.#next ?? 0) === 0 ? -Infinity : (this.#knownEvidence()?.ceiling ?? Infinity);
     const suffix = suffixOf({ last: fingerprintOf(timestamp, line), ceiling: Math.max(below, this.#ceiling) });
-    return `${batch.offset(index)}:${this.history.tokenAt(batch.epoch(index))}${suffix}`;
+    if (index === batch.length - 1) this.#lastSent = { place, evidence: suffix };
+    return `${place}:${this.history.tokenAt(batch.epoch(index))}${suffix}${endOfId(undefined, this.#now)}`;
+  }
+
+  /** For `PlaceEvents`. */
+  async evidenceBelow(next: number): Promise<string> {
+    const evidence = await this.history?.evidenceBelow(next);
+    return evidence === undefined ? '' : suffixOf(evidence);
+  }
+
+  /** For `PlaceEvents`. The client is held to this id, as to that of a record. */
+  eventsAt({ next, epoch }: ReadPlace, evidence: string): string {
+    const place = next - 1;
+    this.delivered();
+    if (this.history === undefined) return `id: ${place}${endOfId(undefined, this.#now)}\n\n`;
+    const sent = this.#lastSent ?? { place: (this.#next ?? Infinity) - 1, evidence: this.#startEvidence() };
+    // This place is the earliest one after a start by time, and after a truncation below the start.
+    this.#lastSent = sent.place < place ? sent : { place, evidence };
+    return `id: ${place}:${this.history.tokenAt(epoch)}${evidence}${endOfId(this.#lastSent, this.#now)}\n\n`;
   }
 
   /** Adds the evidence of the records below the start to the ids, unless the client has brought it. */
@@ -99,7 +145,7 @@ export class FollowPosition {
     const evidence = await this.history?.evidenceBelow(next);
     if (evidence === undefined || next !== this.#next) return;
     this.#evidence = evidence;
-    if (!this.#hasDelivered) this.#isNew = true;
+    if (!this.#hasMoved) this.#isNew = true;
   }
 
   /** A start by time gets no id: records before that time may still come, and the same query finds the same start. */
@@ -136,17 +182,21 @@ export class FollowPosition {
    * to pass over anyway. It is repeated to a client that has it: by the standard, each response starts without one.
    */
   #block(): string {
-    if (this.#next !== undefined)
-      return `${RETRY}id: ${this.#isChosen && this.#next > 0 ? '+' : ''}${this.#next - 1}${this.#suffix()}\n\n`;
-    return this.#since === undefined ? `${RETRY}\n` : `${RETRY}id: @${this.#since}\n\n`;
+    if (this.#next === undefined) return this.#since === undefined ? `${RETRY}\n` : `${RETRY}id: @${this.#since}\n\n`;
+    const sign = this.#isChosen && this.#next > 0 ? '+' : '';
+    return `${RETRY}id: ${sign}${this.#next - 1}${this.#suffix()}${endOfId(this.#lastSent, this.#now)}\n\n`;
   }
 
   /** The client's own token is all there is while the stream cannot be looked at. */
   #suffix(): string {
     if (this.history === undefined)
       return this.token === undefined || this.token === NO_HISTORY ? '' : `:${this.token}`;
+    return `:${this.history.token}${this.#startEvidence()}`;
+  }
+
+  #startEvidence(): string {
     const evidence = this.#knownEvidence();
-    return `:${this.history.token}${evidence === undefined ? '' : suffixOf(evidence)}`;
+    return evidence === undefined ? '' : suffixOf(evidence);
   }
 
   #knownEvidence(): Evidence | undefined {

@@ -1,10 +1,11 @@
-/** `GET /v1/streams/{stream}/follow`: records as server-sent events, whose ids are `<offset>:<history token>`. */
+/** `GET /v1/streams/{stream}/follow`: records as server-sent events, with the ids of `event-id.ts`. */
 import { flat } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
-import { hasFilter } from '../../internal.ts';
+import { hasContentFilter, rangeOf } from '../../internal.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import { streamOf } from './context.ts';
+import { lastEventIdOf } from './event-id.ts';
 import {
   Begun,
   checkRoomToFollow,
@@ -19,27 +20,28 @@ import type { Exchange } from './exchange.ts';
 import { FollowPosition } from './follow-position.ts';
 import { checkedHistory, NO_HISTORY, tokenOf } from './history.ts';
 import { partsOf } from './page.ts';
+import { PlaceEvents } from './place-events.ts';
 import { previewLinesOf, previewOf } from './preview-lines.ts';
-import { readOptionsOf } from './read.ts';
+import { nowOf, readOptionsOf } from './read.ts';
 
 /** How long the start may take to be found, before the answer begins without it. */
 const START_WAIT = 1_000;
 
 export async function follow(exchange: Exchange): Promise<void> {
-  const { headers } = exchange.request;
   const { stopping } = exchange.context;
   checkRoomToFollow(exchange);
-  const asked = readOptionsOf(exchange, 'next');
+  const lastId = lastEventIdOf(exchange, 'a record offset');
+  const now = nowOf(exchange, lastId.time);
+  const asked = readOptionsOf(exchange, 'next', now);
   const limit = exchange.queryNumber('limit', Number.MAX_SAFE_INTEGER, 0, Number.MAX_SAFE_INTEGER);
   const hasTokens = exchange.queryChoice('history', 'true', ['true', 'false']) === 'true';
   const token = tokenOf(exchange) ?? (hasTokens ? NO_HISTORY : undefined);
-  const lastId = String(headers['last-event-id'] ?? '');
-  const position = new FollowPosition(asked.from ?? 'next', lastId, isEventSource(exchange), token);
-  const { since: _since, ...withoutSince } = asked;
-  if (hasFilter(withoutSince)) position.passesLaterRecords();
+  const takesTime = isEventSource(exchange);
+  const position = new FollowPosition({ asked: asked.from ?? 'next', lastId, token, takesTime, now });
+  if (asked.until !== undefined || hasContentFilter(asked)) position.passesLaterRecords();
   try {
     if (stopping.aborted) {
-      if (isEventSource(exchange)) await findStart(exchange, position);
+      if (takesTime) await findStart(exchange, position);
       throw serverStopping();
     }
     await admit(exchange, { ...asked, limit }, position);
@@ -62,8 +64,15 @@ async function findStart(exchange: Exchange, position: FollowPosition): Promise<
 
 async function followedStream(exchange: Exchange, position: FollowPosition): Promise<Stream> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
-  const { token, next } = position;
-  if (token !== undefined) position.history = await checkedHistory(exchange, stream, token, next);
+  const check = async (): Promise<void> => {
+    const { token, next } = position;
+    if (token !== undefined) position.history = await checkedHistory(exchange, stream, token, next);
+  };
+  await check().catch(async (error: unknown) => {
+    if (position.sentEnd === undefined || !isMillraceError(error, 'ERR_MILLRACE_STREAM_TRUNCATED')) throw error;
+    position.goBack((await rangeOf(stream)).firstOffset);
+    await check();
+  });
   return stream;
 }
 
@@ -75,10 +84,11 @@ async function admit(exchange: Exchange, asked: ReadOptions, position: FollowPos
     const options = { ...asked, follow: true, signal: exchange.leaving };
     // These two cannot be found again: what was removed behind them is skipped, and the client hears of it.
     const skips = position.resumesStart && (asked.from === 'next' || asked.from === 'last');
-    await send(exchange, stream, { ...options, from: position.from }, position, skips).catch(async (error: unknown) => {
+    const follower = { position, places: new PlaceEvents(exchange, position) };
+    await send(exchange, stream, { ...options, from: position.from }, follower, skips).catch(async (error: unknown) => {
       // A chosen start that the stream no longer has is chosen anew, as it would be without an id.
       if (!position.resumesStart || !isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE')) throw error;
-      await send(exchange, stream, options, position, false);
+      await send(exchange, stream, options, follower, false);
     });
   } finally {
     metrics.followers -= 1;
@@ -90,7 +100,7 @@ async function send(
   exchange: Exchange,
   stream: Stream,
   options: ReadOptions,
-  position: FollowPosition,
+  { position, places }: { readonly position: FollowPosition; readonly places: PlaceEvents },
   skips: boolean,
 ): Promise<void> {
   const { response } = exchange;
@@ -109,11 +119,12 @@ async function send(
       return skips && position.isChosen ? 'skip' : options.onTrimmed;
     },
   } as ReadOptions;
-  const { batches, started } = startReading(stream, reading, position, tell);
+  const { batches, started } = startReading(stream, reading, position, tell, places);
   // What cannot be begun is refused with a status; what waits for its first record has begun.
   await within(START_WAIT, started);
   const events = function* (batch: RecordBatch): Generator<string> {
     position.delivered();
+    places.told(batch.offset(batch.length - 1) + 1);
     for (const part of partsOf(batch)) yield eventsOf(part, position, preview);
   };
   await sendEvents(exchange, batches, () => position.tell(), events);
@@ -125,15 +136,23 @@ interface Reading {
   readonly started: Promise<void>;
 }
 
-function startReading(stream: Stream, options: ReadOptions, position: FollowPosition, onStart?: () => void): Reading {
+function startReading(
+  stream: Stream,
+  options: ReadOptions,
+  position: FollowPosition,
+  onStart?: () => void,
+  places?: PlaceEvents,
+): Reading {
   let resolve: (completed?: Promise<void>) => void;
   const started = new Promise<void>((settle) => (resolve = settle));
   const batches = stream.readWatched(options, {
     begunAt: position.begunAt,
     consumer: position.consumer,
+    placeWatch: places && { looked: places.looked, returnedEnd: position.sentEnd },
     started: (start) => {
       position.history?.checkStart(start);
       position.start(start);
+      places?.told(position.next);
       onStart?.();
       resolve(position.completeToken().then(() => onStart?.()));
     },

@@ -1,24 +1,26 @@
-/** One response of a range read. A header tells whether more records follow, so its beginning is read ahead. */
+/**
+ * One response of a range read without a filter, and the sources of all pages. A header tells whether more records
+ * follow, so the page's beginning is read ahead.
+ */
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
-import { hasFilter, rangeOf, type StartWatch } from '../../internal.ts';
+import { rangeOf, type StartWatch } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 
+export const LINES_MEDIA_TYPE = 'application/x-ndjson';
 /** Reading ahead stops after this much text, or this many stored bytes. */
 const AHEAD_BYTES: number = MIB;
-/** A filtered page ends once it has spent this much on records that do not match. */
-const PASSED_BYTES_MAX: number = 64 * MIB;
 /** Records that are turned into text at once. */
 const RECORDS_AT_ONCE = 1_024;
 
-type Text = string | Uint8Array;
+export type Text = string | Uint8Array;
 
 /** Records that were read together. */
 interface Piece {
-  /** The offset or position of the first. */
-  readonly first: number;
   readonly length: number;
   /** Stored bytes, where the text may be much shorter. */
   readonly bytes?: number;
+  /** The offset or position of a record. */
+  placeOf(index: number): number;
   /** The lines of the first `count`. */
   texts(count: number): Iterable<Text>;
 }
@@ -33,8 +35,6 @@ export interface PageSource {
 }
 
 export class Page {
-  /** The query parameter with which the next page goes on, if this one has given up. */
-  next: string | undefined;
   readonly #source: PageSource;
   readonly #limit: number;
   readonly #texts: AsyncGenerator<Text>;
@@ -43,8 +43,6 @@ export class Page {
   #firstOffset: number | undefined;
   #passedBytes = 0;
   #hasMore = false;
-  /** Whether the client was told that this page ends the range. */
-  #isLast = false;
 
   constructor(source: PageSource, limit: number) {
     this.#source = source;
@@ -71,16 +69,7 @@ export class Page {
       this.#failure = { error };
       return true;
     }
-    this.#isLast = (await this.#source.span(this.#firstOffset ?? 0).catch(() => Infinity)) <= this.#limit;
-    return !this.#isLast;
-  }
-
-  /** Asked by a filtered source that has come to `place`. Returns whether it is to leave the rest to the next page. */
-  givesUp(parameter: 'from' | 'before', place: number, passedBytes: number): boolean {
-    if (passedBytes < PASSED_BYTES_MAX || this.#isLast) return false;
-    this.next = `${parameter}=${place}`;
-    this.#hasMore = true;
-    return true;
+    return (await this.#source.span(this.#firstOffset ?? 0).catch(() => Infinity)) > this.#limit;
   }
 
   async writeTo(write: (text: Text) => Promise<void>): Promise<void> {
@@ -97,7 +86,7 @@ export class Page {
     let left = this.#limit;
     try {
       for await (const piece of pieces) {
-        this.#firstOffset ??= piece.first;
+        this.#firstOffset ??= piece.placeOf(0);
         this.#hasMore = piece.length > left;
         yield* piece.texts(left);
         left -= piece.length;
@@ -122,10 +111,9 @@ export function streamSource(
       // Lines are text of their own: nothing of a batch outlives it.
       for await (const batch of stream.readWatched({ ...options, limit, reuse: true }, watch)) {
         yield {
-          first: batch.firstOffset,
           length: batch.length,
-          // Few matches may lie in many frames, which have a bound of their own.
-          bytes: hasFilter(options) ? 0 : batch.frameBytes,
+          bytes: batch.frameBytes,
+          placeOf: (index) => batch.offset(index),
           *texts(count) {
             for (const part of partsOf(batch.first(count))) yield linesOf(part);
           },

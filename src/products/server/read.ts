@@ -1,9 +1,10 @@
 /** Reads of a stream's records: a range as lines, and one as it is. */
 import { isUtf8 } from 'node:buffer';
 import { messageOf } from '../../base/any-error.ts';
+import { systemClock } from '../../base/clock.ts';
 import { quote } from '../../errors/quote.ts';
 import type { ReadFrom, ReadOptions, RecordBatch, Where } from '../../index.ts';
-import type { FilterOptions, ReadStart } from '../../internal.ts';
+import { type FilterOptions, hasContentFilter, hasFilter, type ReadStart } from '../../internal.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { readWhere } from '../../text/where-text.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
@@ -11,14 +12,14 @@ import { exactTime } from '../../units/seconds.ts';
 import { areSwapped, readBound, readEnd, readPlace } from '../../units/place.ts';
 import { streamOf } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { FilteredPage } from './filtered-page.ts';
 import { checkedHistory, tokenOf } from './history.ts';
-import { Page, streamSource } from './page.ts';
+import { LINES_MEDIA_TYPE, Page, streamSource } from './page.ts';
 import { passes } from './preconditions.ts';
 import { previewLinesOf, previewOf } from './preview-lines.ts';
 import { badRequest, HttpError } from './problem.ts';
 import { placeOf } from './query-time.ts';
 
-const LINES_MEDIA_TYPE = 'application/x-ndjson';
 /** Records of an answer unless the request says otherwise. */
 const LIMIT_DEFAULT = 1_000;
 
@@ -33,9 +34,23 @@ const WHOLE = /^\d{1,16}$/;
 export async function readRange(exchange: Exchange): Promise<void> {
   const stream = await streamOf(exchange.context.store, exchange.parameter('stream'));
   const limit = pageLimitOf(exchange);
-  const options = { limit, ...rangeOptionsOf(exchange), signal: exchange.gone };
-  const isConsumer = exchange.query('consumer') !== undefined;
+  const now = nowOf(exchange);
+  const options = { limit, ...rangeOptionsOf(exchange, now), signal: exchange.gone };
+  const token = tokenOf(exchange);
+  const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
+  const preview = previewOf(exchange);
+  const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
+  const started = (start: ReadStart): void => history?.checkStart(start);
   let gap: readonly [from: number, to: number] | undefined;
+  const headers = (): Record<string, string> | undefined => gap && skippedHeader(gap);
+  if (hasFilter(options)) {
+    const filtered = new FilteredPage(options, now);
+    // The header spans every gap, because the next page begins behind them all.
+    const addGap = (from: number, to: number): void => void (gap = [gap?.[0] ?? from, to]);
+    const source = streamSource(stream, { ...options, skipped: addGap }, { started, placeWatch: filtered }, linesOf);
+    return filtered.send(exchange, source, limit, headers);
+  }
+  const isConsumer = exchange.query('consumer') !== undefined;
   const skipped = (from: number, to: number): void => {
     if (!page.hasRecords) gap = [gap?.[0] ?? from, to];
     // A client may ask for the next page by offset, and would then not hear of tombstones that expired in this one.
@@ -43,15 +58,8 @@ export async function readRange(exchange: Exchange): Promise<void> {
     else if (exchange.response.headersSent) exchange.response.addTrailers(skippedHeader(gap ?? [from, to]));
     else gap ??= [from, to];
   };
-  const token = tokenOf(exchange);
-  const history = token === undefined ? undefined : await checkedHistory(exchange, stream, token, boundaryOf(options));
-  const preview = previewOf(exchange);
-  const linesOf = preview === 0 ? jsonLinesOf : (batch: RecordBatch) => previewLinesOf(batch, preview);
-  const started = (start: ReadStart): void => history?.checkStart(start);
-  const givesUp = (offset: number, passedBytes: number): boolean =>
-    page.givesUp(options.reverse === true ? 'before' : 'from', offset, passedBytes);
-  const page: Page = new Page(streamSource(stream, { ...options, skipped }, { started, givesUp }, linesOf), limit);
-  await sendPage(exchange, page, () => gap && skippedHeader(gap));
+  const page: Page = new Page(streamSource(stream, { ...options, skipped }, { started }, linesOf), limit);
+  return sendPage(exchange, page, headers);
 }
 
 function skippedHeader([from, to]: readonly [number, number]): Record<string, string> {
@@ -70,7 +78,6 @@ export async function sendPage(
 ): Promise<void> {
   try {
     const hasMore = await page.readAhead();
-    if (page.next !== undefined) exchange.response.setHeader('millrace-next', page.next);
     if (!exchange.begin(LINES_MEDIA_TYPE, { 'millrace-more': String(hasMore), ...headers?.() })) return;
     await page.writeTo((text) => exchange.write(text));
   } finally {
@@ -85,12 +92,12 @@ function boundaryOf({ from, reverse }: ReadOptions): number | undefined {
 }
 
 /** `before` pages backwards: unlike a `from` one less, it is valid also for the offset of the oldest record. */
-function rangeOptionsOf(exchange: Exchange): ReadOptions {
+function rangeOptionsOf(exchange: Exchange, now: number | undefined): ReadOptions {
   const reverse = exchange.queryFlag('reverse');
   // A backward read that a trim overtakes fails only on request.
   const isLenient = reverse && exchange.query('onTrimmed') === undefined;
   const trimmed: ReadOptions = isLenient ? { onTrimmed: 'skip' } : {};
-  const options = { ...readOptionsOf(exchange, reverse ? 'last' : 'first'), ...trimmed, reverse };
+  const options = { ...readOptionsOf(exchange, reverse ? 'last' : 'first', now), ...trimmed, reverse };
   if (exchange.query('before') === undefined) return options;
   if (!reverse || exchange.query('from') !== undefined || exchange.query('consumer') !== undefined) {
     throw badRequest(400, 'query parameter before requires reverse=true, and must not be used with from or consumer');
@@ -100,12 +107,12 @@ function rangeOptionsOf(exchange: Exchange): ReadOptions {
 }
 
 /** What the query says of the range: `from`, or `consumer` for behind the offset that it has stored, and so on. */
-export function readOptionsOf(exchange: Exchange, fallback: ReadFrom): ReadOptions {
+export function readOptionsOf(exchange: Exchange, fallback: ReadFrom, now: number | undefined): ReadOptions {
   const consumer = consumerOf(exchange);
   const onTrimmed = exchange.queryChoice('onTrimmed', 'error', ['error', 'skip']);
   const start = consumer ?? placeOf(exchange, 'from', readPlace)?.from;
   const end = placeOf(exchange, 'to', readEnd);
-  const filter = filterOf(exchange);
+  const filter = filterOf(exchange, now);
   return { from: start ?? usualStart(filter, fallback), ...(end && { to: end.to }), ...filter, onTrimmed };
 }
 
@@ -114,10 +121,20 @@ export function usualStart<From>({ since, until }: FilterOptions, fallback: From
   return fallback === 'next' && (since ?? until) !== undefined ? 'first' : fallback;
 }
 
-/** What the query says of the records to select. */
-export function filterOf(exchange: Exchange): FilterOptions {
-  const since = placeOf(exchange, 'since', readBound);
-  const until = placeOf(exchange, 'until', readBound);
+/**
+ * The time from which the durations in `since` and `until` count back, or `undefined` if neither is one. A client that
+ * goes on with a read brings that of its first request, as the parameter `now` or as the time of an event id.
+ */
+export function nowOf(exchange: Exchange, timeOfId?: number): number | undefined {
+  const now = exchange.queryNumber('now', systemClock.now(), 0, Number.MAX_SAFE_INTEGER);
+  const hasDuration = ['since', 'until'].some((name) => placeOf(exchange, name, readBound)?.isRelative);
+  return hasDuration ? (timeOfId ?? now) : undefined;
+}
+
+/** What the query says of the records to select. `now` is from `nowOf`. */
+export function filterOf(exchange: Exchange, now: number | undefined): FilterOptions {
+  const since = placeOf(exchange, 'since', (text, mended) => readBound(text, mended, now));
+  const until = placeOf(exchange, 'until', (text, mended) => readBound(text, mended, now));
   if (areSwapped(since, until)) throw badRequest(400, 'since must not be after until: swap them');
   const times = {
     ...(since && { since: exactTime(since.timestamp) }),
@@ -125,7 +142,21 @@ export function filterOf(exchange: Exchange): FilterOptions {
   };
   const where = exchange.queryAll('where').reduce(withCondition, undefined);
   const contains = exchange.queryAll('contains');
-  return { ...times, key: exchange.query('key'), where, ...(contains.length > 0 && { contains }) };
+  const filter = { ...times, key: exchange.query('key'), where, ...(contains.length > 0 && { contains }) };
+  // This is the rule of the library's `checkFilteredConsumer`, in the terms of a request.
+  if (
+    hasContentFilter(filter) &&
+    exchange.query('consumer') !== undefined &&
+    exchange.query('onTrimmed') === undefined
+  ) {
+    throw badRequest(
+      400,
+      'a consumer with key, where or contains must set onTrimmed, because the records behind its last match may be ' +
+        'removed: pass onTrimmed=skip to go on at the oldest record, or onTrimmed=error and store how far it has ' +
+        'looked, which is the offset before Millrace-Next or the one in the last event id',
+    );
+  }
+  return filter;
 }
 
 function withCondition(before: Where | undefined, text: string): Where | undefined {

@@ -127,6 +127,11 @@ export const STREAM_TOKEN: Schemas = {
 export const FEED_TOKEN: Schemas = { 'Millrace-History': string('The history token of the feed.') };
 
 const RECORDS = 'The records. If an error occurs midway, the response is aborted and incomplete.';
+const NEXT =
+  'Every filtered page has it: set these query parameters in the next request. With a duration in `since` or ' +
+  '`until`, they include `now`. Such a page ends early after 8 MiB, or after many records that did not match, and ' +
+  'can be empty.';
+const PLACE_EVENTS = 'With a filter, an event with only an `id` tells how far the server has looked.';
 
 export const STREAM_RECORDS: Message = response(RECORDS, LINES_TYPE, ref('Record'), {
   'Millrace-More': choice(
@@ -135,14 +140,13 @@ export const STREAM_RECORDS: Message = response(RECORDS, LINES_TYPE, ref('Record
       'MiB, or with `limit=0`, `true` can be followed by an empty page.',
   ),
   'Millrace-Next': string(
-    '`from=42`, or in reverse `before=42`: where the next page starts, if this one ended early because many ' +
-      'records did not match the filter. Such a page can be empty.',
+    `\`from=42\`, or in reverse \`before=42\`: how far the page has looked, and so where the next one starts. ${NEXT}`,
   ),
   'Millrace-Skipped': string(
     '`from=5, to=10`: the offsets from `from` up to but excluding `to` were removed and skipped before the first ' +
       'record. For a `consumer` without such a gap, it names the first gap behind a record, such as that of expired ' +
       'tombstones; beyond the first MiB, a trailer of that name does. To be told of tombstones, store the offset ' +
-      'after each page and ask for the next with `consumer` again.',
+      'after each page and ask for the next with `consumer` again. On a filtered page, it spans all gaps.',
   ),
   ...STREAM_TOKEN,
 });
@@ -153,10 +157,7 @@ export const FEED_RECORDS: Message = response(RECORDS, LINES_TYPE, ref('FeedReco
     '`true`: ask for the next page. `false`: this page ends the range as it is now. After a page of more than 8 ' +
       'MiB, or with `limit=0`, `true` can be followed by an empty page.',
   ),
-  'Millrace-Next': string(
-    '`from=42`: where the next page starts, if this one ended early because many records did not match the filter. ' +
-      'Such a page can be empty.',
-  ),
+  'Millrace-Next': string(`\`from=42\`: how far the page has looked, and so where the next one starts. ${NEXT}`),
   'Millrace-Skipped': string(
     '`from=5, to=10`: the page has skipped records that retention, a trim or a deletion removed, the first at the ' +
       'position `from` and the last just before `to`. Records of the page can lie between them. A `consumer` is also ' +
@@ -169,9 +170,9 @@ export const STREAM_EVENTS: Message = response(
   'In unnamed events, `id` is `<offset>:<token>` and `data` is the record. `skipped`: records were removed before ' +
     'they could be sent. `problem`: the error that ended the response. `end`: `limit` was reached. Comments are ' +
     'heartbeats. A block without data (`retry` and `id`) opens the response: its id is the offset before the start. ' +
-    'A start by time has no id until its first record. With `Accept: text/event-stream`, a 503 or any retryable ' +
+    'A start by time has no offset until it is found. With `Accept: text/event-stream`, a 503 or any retryable ' +
     'error but the 429 of the follower limit is sent as a 200 with a `problem` event, so that an `EventSource` ' +
-    'reconnects.',
+    `reconnects. ${PLACE_EVENTS}`,
   'text/event-stream',
   string(),
   STREAM_TOKEN,
@@ -180,7 +181,8 @@ export const STREAM_EVENTS: Message = response(
 export const FEED_EVENTS: Message = response(
   'The first `id` has no data, and marks the start. In unnamed events, `id` is `<position>:<token>` and `data` is ' +
     'the record. `skipped`: records at the positions from `from` up to but excluding `to` were removed before they ' +
-    'could be sent. `problem`: an error ends the response. `end`: `limit` or `to` was reached.',
+    'could be sent. `problem`: an error ends the response. `end`: `limit` or `to` was reached. ' +
+    PLACE_EVENTS,
   'text/event-stream',
   string(),
   FEED_TOKEN,

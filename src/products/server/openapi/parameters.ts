@@ -158,6 +158,10 @@ const SELECTION: Schemas = {
     'Only records with an earlier timestamp than this, written as for `since`. It does not end a follow. It must ' +
       'not be before `since`.',
   ),
+  now: whole(
+    'The time from which durations in `since` and `until` count back, in milliseconds since the epoch. ' +
+      '`Millrace-Next` has it, so that all pages of a read have the same bounds. Default: the time of the request.',
+  ),
   key: string('Only records with this key, as UTF-8. `limit` counts matches.'),
   where: arrayOf(
     string(),
@@ -197,7 +201,8 @@ export const STREAM_RANGE: Schemas = {
     default: 'error',
     description:
       'What to do if the requested records, or those of `consumer`, were removed: fail, or skip to the oldest ' +
-      'remaining record. With `reverse`, the default is `skip`.',
+      'remaining record. With `reverse`, the default is `skip`. A `consumer` with `key`, `where` or `contains` must ' +
+      'set it.',
   },
   limit: LIMIT,
 };
@@ -231,7 +236,7 @@ export const STREAM_FOLLOW: Schemas = {
     oneOf: [
       between(-1, Number.MAX_SAFE_INTEGER),
       { ...string(), pattern: '^[@+][0-9]{1,16}$' },
-      { ...string(), pattern: '^(-1|\\+?[0-9]{1,16}):.+$' },
+      { ...string(), pattern: '^(-1|\\+?[0-9]{1,16})[:@].+$' },
     ],
     description:
       'The last id received. The response resumes after that offset (-1: at offset 0), overriding `from` and ' +
@@ -239,7 +244,8 @@ export const STREAM_FOLLOW: Schemas = {
       'never causes a 416: `first` is looked up again, `next` and `last` report removed records as `skipped`, and ' +
       'any other start that the stream no longer has is chosen anew. An id of the form `@<milliseconds>` is sent ' +
       'with `Accept: text/event-stream` while an outage hides where `next` or `last` is: the start then includes ' +
-      'the records stamped since that time.',
+      'the records stamped since that time. With a duration in `since` or `until`, every id ends in ' +
+      '`@<milliseconds>`, and the duration counts back from that time.',
   },
   history: flag(
     true,
@@ -269,7 +275,8 @@ export const FEED_RANGE: Schemas = {
     description:
       'What to do if retention, a trim or a deletion has removed the next record: fail, or go on. ' +
       '`Millrace-Skipped` covers the first 8 MiB of a page, and a trailer of that name adds later gaps. With an ' +
-      'explicit `skip`, a longer page ends before any later gap.',
+      'explicit `skip`, a longer page ends before any later gap. A `consumer` with `key`, `where` or `contains` must ' +
+      'set it.',
   },
   limit: LIMIT,
   reading: {
