@@ -28,7 +28,7 @@ export interface LineFields {
 
 export const LINE_FIELDS: readonly (keyof LineFields)[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 
-export type LineSettings = LineFields & Pick<ReaderOptions, 'maxRecordBytes' | 'naming'>;
+export type LineSettings = LineFields & Pick<ReaderOptions, 'maxRecordBytes' | 'naming' | 'isQuiet'>;
 
 interface Readers {
   readonly reader: LineReader;
@@ -122,7 +122,7 @@ export function stageOddLine(
   records: StagedRecords,
   streams?: (string | undefined)[],
 ): void {
-  const { reader } = readersOf({ timestampField, timestampUnit, dateOrder, maxRecordBytes: Infinity });
+  const { reader } = readersOf({ timestampField, timestampUnit, dateOrder, maxRecordBytes: Infinity, isQuiet: true });
   const timestamp = unlessRefused(reader, line)?.timestamp;
   for (let start = 0; start < line.length; start += maxRecordBytes) {
     records.add(null, line.subarray(start, start + maxRecordBytes), timestamp);
@@ -139,11 +139,16 @@ function bytesIfShort(chunk: Uint8Array | string): Uint8Array | string {
 
 /** Returns `null` for a line that the reader refuses. */
 function unlessRefused(reader: LineReader, line: Buffer): LineRecord | undefined | null {
+  // Nobody sees these errors, and their stacks would take most of the time for an odd line.
+  const { stackTraceLimit } = Error;
+  Reflect.set(Error, 'stackTraceLimit', 0);
   try {
     return reader(line, 1);
   } catch (error) {
     if (isMillraceError(error)) return null;
     throw error;
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
   }
 }
 
