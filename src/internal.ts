@@ -14,8 +14,7 @@ export type { RecordCursor } from './record/record-cursor.ts';
 
 // Where a reading starts, and its filter.
 export type { ReadStart, StartWatch } from './stream/read-target.ts';
-export type { ReadPlace } from './read/cursor.ts';
-export { FILTER_OPTIONS, type FilterOptions, fixedFilter, hasContentFilter, hasFilter } from './read/read-filter.ts';
+export { type FilterOptions, hasFilter } from './read/read-filter.ts';
 
 // Appending in bulk: records without an object for each, and the outcomes of appends under way.
 export { ValueRanges } from './record/value-ranges.ts';

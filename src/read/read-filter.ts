@@ -7,7 +7,7 @@ import { keyBytes } from '../record/record-input.ts';
 import { contentBytes, type RecordContent } from '../record/record-walk.ts';
 import { ContentFilter, type Where } from '../text/content-filter.ts';
 import { boundOf } from '../units/place.ts';
-import { checkTimeUnit, exactTime } from '../units/seconds.ts';
+import { checkTimeUnit } from '../units/seconds.ts';
 import type { BoundInput } from '../units/values.ts';
 
 /** Which records a read returns. The read's `limit` on the number of records counts only those that match. */
@@ -58,20 +58,6 @@ export function checkFilter(options: FilterOptions): void {
   checkTimeUnit('since', options.since);
   checkTimeUnit('until', options.until);
   ReadFilter.of(options);
-}
-
-/**
- * Checks the filter in a caller's options, and returns it for use in several reads. A duration such as `'1h'` counts
- * back from this call, and not from each read.
- */
-export function fixedFilter(options: FilterOptions): FilterOptions {
-  checkFilter(options);
-  const { since, until } = options;
-  return {
-    ...filterIn(options),
-    ...(since !== undefined && { since: exactTime(boundOf(since)) }),
-    ...(until !== undefined && { until: exactTime(boundOf(until)) }),
-  };
 }
 
 export class ReadFilter {

@@ -100,7 +100,9 @@ test('a follower gets a match after a short scan of large chunks or of many runs
   const applied = t.mock.method(ReadFilter.prototype, 'apply');
   const batchesUntil = async (from: number) => {
     applied.mock.resetCalls();
-    assert.deepEqual((await stream.read({ from, where, follow: true }).next()).value?.offset, from);
+    const batches = stream.readBatches({ from, where, follow: true });
+    assert.equal((await batches.next()).value?.firstOffset, from);
+    await batches.return(undefined);
     return applied.mock.callCount();
   };
   await addRuns('1');
@@ -118,7 +120,7 @@ test('the place moves over runs that are skipped unread, and is never ahead of a
     await store.flush();
   }
   const seen: unknown[] = [];
-  const looked = ({ next }: { next: number }) => void (seen.at(-1) === `to ${next}` || seen.push(`to ${next}`));
+  const looked = ({ next }: { next: number }) => seen.at(-1) !== `to ${next}` && seen.push(`to ${next}`);
   const options = { until: 5, follow: true, to: 7, reuse: true };
   for await (const batch of stream.readWatched(options, { placeWatch: { looked } })) seen.push(batch.firstOffset);
   assert.deepEqual(seen, ['to 0', 'to 1', 1, 4, 5, 'to 7']);

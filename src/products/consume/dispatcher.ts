@@ -5,7 +5,6 @@ import { finishesWithin } from '../../base/bounded-wait.ts';
 import { setImmediate } from '../../base/event-loop.ts';
 import { Signal } from '../../base/signal.ts';
 import { Turns } from '../../base/turns.ts';
-import type { ReadPlace } from '../../internal.ts';
 import { Attempts, type Parts } from './attempts.ts';
 import { isSuspect, timeAlone } from './caution.ts';
 import type { Records } from './consumer.ts';
@@ -55,7 +54,7 @@ export class Dispatcher {
   };
 
   /** A filtered read has looked this far. It asks for no batch until the last one is in the backlog. */
-  readonly looked = ({ next }: ReadPlace): void => {
+  readonly looked = ({ next }: { readonly next: number }): void => {
     const { backlog, saver } = this.#parts;
     assert(this.#intake === undefined, 'the place passes no match that the backlog lacks');
     if (next <= backlog.next) return;

@@ -1,7 +1,7 @@
 /** `GET /v1/feeds/{feed}/records`: a range of a feed as lines. */
 import { quote } from '../../errors/quote.ts';
 import type { Feed, FeedReadFrom } from '../../index.ts';
-import { type FilterOptions, hasFilter, type ReadPlace } from '../../internal.ts';
+import { type FilterOptions, hasFilter } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { feedLinesOf, groupsOf } from '../lines/record-lines.ts';
 import { feedOf } from './context.ts';
@@ -12,6 +12,7 @@ import { tokenOf } from './history.ts';
 import { Page, type PageSource } from './page.ts';
 import { badRequest } from './problem.ts';
 import { consumerOf, filterOf, nowOf, pageLimitOf, sendPage, usualStart } from './read.ts';
+import type { ReadPlace } from './place-events.ts';
 
 export interface FeedRange extends FilterOptions {
   readonly from: FeedReadFrom;

@@ -5,11 +5,11 @@
 import { textBytes } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ReadOptions } from '../../index.ts';
-import type { ReadPlace } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import { boundOf, timeText } from '../../units/place.ts';
 import type { Exchange } from './exchange.ts';
 import { LINES_MEDIA_TYPE, type PageSource, type Text } from './page.ts';
+import type { ReadPlace } from './place-events.ts';
 
 /** The page ends once it has this many bytes of lines, or has spent this much on records that do not match. */
 const PAGE_BYTES_MAX: number = 8 * MIB;

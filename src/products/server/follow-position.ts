@@ -6,11 +6,12 @@
 import { required } from '../../base/assert.ts';
 import { systemClock } from '../../base/clock.ts';
 import type { ReadFrom, RecordBatch } from '../../index.ts';
-import type { ReadPlace, ReadStart } from '../../internal.ts';
+import type { ReadStart } from '../../internal.ts';
 import { endOfId, type EventId, type LastSent, withEvidence } from './event-id.ts';
 import { RETRY } from './events.ts';
 import { type Evidence, fingerprintOf, suffixOf } from './evidence.ts';
 import { type StreamHistory, NO_HISTORY } from './history.ts';
+import type { ReadPlace } from './place-events.ts';
 
 interface FollowRequest {
   /** The start that the query asks for. */
@@ -111,7 +112,7 @@ export class FollowPosition {
   /** The id of the next record to be sent, whose data is `line`. */
   idOf(batch: RecordBatch, index: number, line: string): string {
     const place = batch.offset(index);
-    if (this.history === undefined) return place + endOfId(undefined, this.#now);
+    if (this.history === undefined) return `${place}${endOfId(undefined, this.#now)}`;
     const timestamp = batch.timestamp(index);
     this.#ceiling = Math.max(this.#ceiling, timestamp);
     // No record lies below offset 0, and those below a start by time are earlier than the first that is sent.

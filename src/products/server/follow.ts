@@ -2,7 +2,7 @@
 import { flat } from '../../base/write-text.ts';
 import { isMillraceError } from '../../errors/millrace-error.ts';
 import type { ReadOptions, RecordBatch, Stream } from '../../index.ts';
-import { hasContentFilter, rangeOf } from '../../internal.ts';
+import { hasFilter, rangeOf } from '../../internal.ts';
 import { jsonRecordOf } from '../lines/record-lines.ts';
 import { streamOf } from './context.ts';
 import { lastEventIdOf } from './event-id.ts';
@@ -38,7 +38,8 @@ export async function follow(exchange: Exchange): Promise<void> {
   const token = tokenOf(exchange) ?? (hasTokens ? NO_HISTORY : undefined);
   const takesTime = isEventSource(exchange);
   const position = new FollowPosition({ asked: asked.from ?? 'next', lastId, token, takesTime, now });
-  if (asked.until !== undefined || hasContentFilter(asked)) position.passesLaterRecords();
+  const { since: _since, ...withoutSince } = asked;
+  if (hasFilter(withoutSince)) position.passesLaterRecords();
   try {
     if (stopping.aborted) {
       if (takesTime) await findStart(exchange, position);

@@ -1,12 +1,15 @@
 /** Tells a filtered follower how far it has looked, in events with only an id, at a bounded rate. */
 import { systemTimers } from '../../base/timers.ts';
-import type { ReadPlace } from '../../internal.ts';
+import type { StartWatch } from '../../internal.ts';
 import type { Exchange } from './exchange.ts';
 
 /** Milliseconds from a move to its event, which also covers the moves in between. */
 const INTERVAL_MIN = 250;
 /** Each event takes a few lookups. So the interval grows with the followers, to 100 events a second for them all. */
 const INTERVAL_PER_FOLLOWER = 10;
+
+/** How far a filtered read of a stream or a feed has looked. */
+export type ReadPlace = Parameters<NonNullable<StartWatch['placeWatch']>['looked']>[0];
 
 export interface PlaceIds {
   /** Looks up the end of the history token for a follower at `next`. It is empty if that cannot be read. */

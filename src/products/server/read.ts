@@ -4,7 +4,7 @@ import { messageOf } from '../../base/any-error.ts';
 import { systemClock } from '../../base/clock.ts';
 import { quote } from '../../errors/quote.ts';
 import type { ReadFrom, ReadOptions, RecordBatch, Where } from '../../index.ts';
-import { type FilterOptions, hasContentFilter, hasFilter, type ReadStart } from '../../internal.ts';
+import { type FilterOptions, hasFilter, type ReadStart } from '../../internal.ts';
 import type { LineHeaders } from '../../text/json-content.ts';
 import { readWhere } from '../../text/where-text.ts';
 import { jsonHeadersOf, jsonLinesOf } from '../lines/record-lines.ts';
@@ -142,10 +142,10 @@ export function filterOf(exchange: Exchange, now: number | undefined): FilterOpt
   };
   const where = exchange.queryAll('where').reduce(withCondition, undefined);
   const contains = exchange.queryAll('contains');
-  const filter = { ...times, key: exchange.query('key'), where, ...(contains.length > 0 && { contains }) };
+  const content = { key: exchange.query('key'), where, ...(contains.length > 0 && { contains }) };
   // This is the rule of the library's `checkFilteredConsumer`, in the terms of a request.
   if (
-    hasContentFilter(filter) &&
+    hasFilter(content) &&
     exchange.query('consumer') !== undefined &&
     exchange.query('onTrimmed') === undefined
   ) {
@@ -156,7 +156,7 @@ export function filterOf(exchange: Exchange, now: number | undefined): FilterOpt
         'looked, which is the offset before Millrace-Next or the one in the last event id',
     );
   }
-  return filter;
+  return { ...times, ...content };
 }
 
 function withCondition(before: Where | undefined, text: string): Where | undefined {

@@ -6,14 +6,13 @@ import { required } from '../../base/assert.ts';
 import { quote } from '../../errors/quote.ts';
 import type { Search, SearchOptions, SearchPosition, SearchRecord } from '../../index.ts';
 import { MIB } from '../../limits/limits.ts';
-import { boundOf, timeText } from '../../units/place.ts';
 import { searchLineOf } from '../lines/record-lines.ts';
 import { positionIn, positionText } from '../lines/search-position.ts';
 import { ClientGone } from './connections.ts';
 import type { Exchange } from './exchange.ts';
 import { previewLinesOf, previewOf } from './preview-lines.ts';
 import { badRequest } from './problem.ts';
-import { filterOf, pageLimitOf } from './read.ts';
+import { filterOf, nowOf, pageLimitOf } from './read.ts';
 
 /** A page ends once its lines have this many characters, or once its search has scanned this much. */
 const PAGE_LENGTH_MAX: number = 8 * MIB;
@@ -27,9 +26,9 @@ interface Page {
 }
 
 export async function searchRecords(exchange: Exchange): Promise<void> {
-  const filter = filterOf(exchange);
+  const now = nowOf(exchange);
   const options = {
-    ...filter,
+    ...filterOf(exchange, now),
     prefix: exchange.query('prefix'),
     reverse: exchange.queryFlag('reverse'),
     after: afterOf(exchange),
@@ -38,8 +37,7 @@ export async function searchRecords(exchange: Exchange): Promise<void> {
   const reading = exchange.queryFlag('count') ? countPage(exchange, options) : linesPage(exchange, options);
   const { mediaType, text, next } = await exchange.patiently(reading);
   const query = new URLSearchParams(next && { after: positionText(next) });
-  for (const name of ['since', 'until'] as const)
-    if (filter[name] !== undefined) query.set(name, timeText(boundOf(filter[name])));
+  if (now !== undefined) query.set('now', String(now));
   const rest = next && { 'millrace-next': query.toString(), 'millrace-reached': String(next.timestamp) };
   exchange.send(200, mediaType, text, { 'millrace-more': String(next !== undefined), ...rest });
 }

@@ -215,7 +215,7 @@ for (const follows of [false, true]) {
     const tokens = new Map<number, string>();
     proxy.plan(({ url, headers }) => {
       const from = /from=(\d+)/.exec(url)?.[1];
-      if (from !== undefined) tokens.set(Number(from), String(headers['millrace-history']));
+      if (from !== undefined) tokens.set(Number(from), String(headers[follows ? 'last-event-id' : 'millrace-history']));
       return url.includes('from=') ? { kind: 'cut', at: 8_000 } : undefined;
     });
     const following = follows && { followUntil: new AbortController().signal };
@@ -227,6 +227,6 @@ for (const follows of [false, true]) {
     assert.ok(tokens.size > 0);
     const { text } = await site.get(`/v1/streams/s/follow?history=true&from=0&limit=${VALUES.length}`);
     for (const [from, token] of tokens)
-      assert.ok(text.includes(`id: ${from - 1}:${token}${follows ? '\n' : '_'}`), token);
+      assert.ok(text.includes(follows ? `id: ${token}\n` : `id: ${from - 1}:${token}_`), token);
   });
 }
