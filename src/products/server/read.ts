@@ -144,11 +144,7 @@ export function filterOf(exchange: Exchange, now: number | undefined): FilterOpt
   const contains = exchange.queryAll('contains');
   const content = { key: exchange.query('key'), where, ...(contains.length > 0 && { contains }) };
   // This is the rule of the library's `checkFilteredConsumer`, in the terms of a request.
-  if (
-    hasFilter(content) &&
-    exchange.query('consumer') !== undefined &&
-    exchange.query('onTrimmed') === undefined
-  ) {
+  if (hasFilter(content) && exchange.query('consumer') !== undefined && exchange.query('onTrimmed') === undefined) {
     throw badRequest(
       400,
       'a consumer with key, where or contains must set onTrimmed, because the records behind its last match may be ' +
