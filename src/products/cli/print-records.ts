@@ -74,7 +74,7 @@ async function readFeed(store: StoreAccess, name: string, flags: ReadFlags, unti
   const start = last === undefined ? undefined : await lastOfFeed(feed, last, filterOptionsOf(flags), until);
   let warnedAt = -Infinity;
   let firstMissed: number | undefined;
-  const skipped = (position: number, to: number = position + 1): void => {
+  const skipped = (position: number, to: number): void => {
     // The last records are the last that still exist, so a gap between them is no loss.
     if (start !== undefined && to <= start.end) return;
     firstMissed ??= position;

@@ -142,7 +142,7 @@ export interface LinesRequest extends Filter {
   /** Ends a read that does not follow, with the same error. */
   readonly signal?: AbortSignal;
   /** Only for a feed: told of the positions of missed records, possibly more than once. `to` is exclusive. */
-  readonly skipped?: (from: number, to?: number) => void;
+  readonly skipped?: (from: number, to: number) => void;
 }
 
 /** The stream of that name. Throws `ERR_MILLRACE_STREAM_NOT_FOUND` instead of making one. */
