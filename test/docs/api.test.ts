@@ -24,9 +24,12 @@ const HEADINGS = {
   StreamConfig: 'Stream options',
   Retention: 'Stream options',
   BatchReadOptions: 'Read options',
+  FieldCondition: 'Filters',
+  Search: 'Search',
+  SearchOptions: 'Search',
 };
 
-const page = readFileSync(join(ROOT, 'docs/reference/api.md'), 'utf8');
+const page = ['api', 'search'].map((name) => readFileSync(join(ROOT, `docs/reference/${name}.md`), 'utf8')).join('\n');
 const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { exports: object };
 const entries = Object.keys(manifest.exports)
   .filter((path) => !path.endsWith('.json'))

@@ -1,8 +1,7 @@
-/** The code of the Raft guide as a follower of simulated leaders, against a log in an array. */
+/** The example of the Raft guide as a follower of simulated leaders, against a log in an array. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import { runInThisContext } from 'node:vm';
 import { SeededRandom } from '../../src/base/random.ts';
 import type { Store } from '../../src/index.ts';
 import { openIn } from '../../src/store/open/open.ts';
@@ -10,7 +9,6 @@ import { randomSurvival } from '../../src/testing/disk/power-loss.ts';
 import { type DiskSnapshot, SimulatedDisk } from '../../src/testing/disk/simulated-disk.ts';
 import { SimulatedEnvironment } from '../../src/testing/simulated-environment.ts';
 import { SEED } from '../support/seed.ts';
-import { pageAt } from './snippets.ts';
 
 const HISTORIES = 20;
 const STEPS = 120;
@@ -36,11 +34,14 @@ interface Held {
   readonly log: readonly Entry[];
 }
 
-const code = pageAt('docs/guides/raft-log.md').snippets[0]?.code.replace(/^import .*/, '');
-const runRecipe = runInThisContext(`async (open) => {${code}
-  const snapshotIndex = () => snapshot.index;
-  return { store, appendEntries, saveSnapshot, entryAt, saveHardState, loadHardState, snapshotIndex };
-}`) as (open: () => Promise<Store>) => Promise<Recipe>;
+const { openRaftLog } = (await import(import.meta.resolve('../../examples/raft-log.js'))) as {
+  openRaftLog: (store: Store, group: string) => Promise<Omit<Recipe, 'store'>>;
+};
+
+async function runRecipe(open: () => Promise<Store>): Promise<Recipe> {
+  const store = await open();
+  return { store, ...(await openRaftLog(store, 'group-1')) };
+}
 
 const termAt = (log: readonly Entry[], index: number): number | undefined => (index === 0 ? 0 : log[index - 1]?.term);
 

@@ -11,7 +11,7 @@ import { temporaryDirectory, type TemporaryDirectory } from '../support/temporar
 import { type Page, programOf, ROOT, runnablePages, storesIn } from './snippets.ts';
 
 /** Their programs name fixed offsets from 1 on. */
-const FIXED_OFFSETS = ['api.md', 'getting-started.md', 'raft-log.md'];
+const FIXED_OFFSETS = ['api.md', 'getting-started.md'];
 /** The programs of these pages show `configure()`, and so change limits themselves. */
 const CONFIGURING = ['retention.md', 'getting-started.md'];
 /** `restore` needs an empty directory. */

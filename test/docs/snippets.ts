@@ -54,9 +54,17 @@ export function fileNameOf(code: string): string | undefined {
 export function runnablePages(): Page[] {
   const guides = join(ROOT, 'docs/guides');
   const paths = existsSync(guides) ? readdirSync(guides).map((name) => `docs/guides/${name}`) : [];
-  const named = ['api', 'consumers', 'durability', 'retention', 'cli', 'http', 'metrics', 'custom-backends'].map(
-    (name) => `docs/reference/${name}.md`,
-  );
+  const named = [
+    'api',
+    'search',
+    'consumers',
+    'durability',
+    'retention',
+    'cli',
+    'http',
+    'metrics',
+    'custom-backends',
+  ].map((name) => `docs/reference/${name}.md`);
   return ['README.md', ...named, ...paths.sort(), ...EXAMPLES].map(pageAt);
 }
 
