@@ -22,15 +22,17 @@ for (const { code } of pageAt('docs/reference/custom-backends.md').snippets) {
   assert.ok(name, 'every snippet is a file');
   writeFileSync(join(folder, name), code);
 }
-cpSync(join(ROOT, 'examples/file-store.js'), join(folder, 'file-store.js'));
+for (const name of ['file-store.js', 'slow-calls.js', 'backend-contracts.js']) {
+  cpSync(join(ROOT, 'examples', name), join(folder, name));
+}
 
 const load = (name: string): Promise<unknown> => import(pathToFileURL(join(folder, name)).href);
 const { files } = (await load('file-store.js')) as { files: (root: string) => ObjectStoreComponent };
-const { openShared } = (await load('shared.js')) as {
+const { openShared } = (await load('slow-calls.js')) as {
   openShared: (database: CoordinatorComponent, root: string) => Promise<Store>;
 };
 // Declares the tests of both contract suites.
-await load('backends.test.js');
+await load('backend-contracts.js');
 
 function workplace(t: TestContext): string {
   const directory = temporaryDirectory();
