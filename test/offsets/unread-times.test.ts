@@ -101,20 +101,47 @@ test('a waiting record keeps its age after a trim, and loses it to a move back',
   assert.deepEqual(await daysIn(store), { mail: 8 });
 });
 
-test('a survey reads no entry again while the oldest record waits, also beside ten times as many', async (t) => {
-  for (const records of [20, 200]) {
+test('a survey reads few entries again while a backlog drains, also beside ten times as many', async (t) => {
+  for (const records of [300, 3_000]) {
     const store = await openStore(t);
     const jobs = await store.stream('jobs');
-    await jobs.appendMany(aged(...Array.from({ length: records }, () => 5)));
+    await jobs.appendMany(aged(9, 8, ...Array.from({ length: records - 2 }, () => 5)));
+    const entriesReadFor = async (days: number): Promise<number> => {
+      const { mock } = t.mock.method(JSON, 'parse');
+      assert.deepEqual(await daysIn(store), { mail: days });
+      const entries = mock.calls.filter(({ arguments: [text] }) => text.includes('"pieces"'));
+      mock.restore();
+      return entries.length;
+    };
     await retry(jobs, 0, records);
     await store.lagGauge.list();
     await jobs.appendMany(aged(1));
     await retry(jobs, 0, records + 1);
-    const { mock } = t.mock.method(JSON, 'parse');
-    assert.deepEqual(await daysIn(store), { mail: 5 });
-    assert.equal(mock.calls.filter(({ arguments: [text] }) => text.includes('"pieces"')).length, 0);
-    mock.restore();
+    assert.equal(await entriesReadFor(9), 1);
+    await retry(jobs, 1, records);
+    assert.ok((await entriesReadFor(8)) < 256);
+    await retry(jobs, records, 1);
+    assert.ok((await entriesReadFor(1)) <= 1);
   }
+});
+
+test('the age follows a backlog of several keys, also if a survey has missed its tombstones', async (t) => {
+  const store = await openStore(t);
+  const jobs = await store.stream('jobs');
+  const days = Array.from({ length: 900 }, (_, index) => 900 - index);
+  await jobs.appendMany(aged(...days).map((record, index) => ({ ...record, key: `k${index % 3}` })));
+  for (const failsFrom of [0, 1, 2, 400]) {
+    await retry(jobs, failsFrom, 900 - failsFrom);
+    const age = { mail: 900 - failsFrom };
+    assert.deepEqual(await Promise.all([daysIn(store), daysIn(store)]), [age, age]);
+  }
+  // With nothing left to wait, a consumer may trim its state.
+  await retry(jobs, 900, 0);
+  const state = await jobs.readParts().context.consumers.open(jobs.streamId, 'mail', 'state');
+  await state.trim((await state.info()).nextOffset - 1);
+  await jobs.appendMany(aged(3));
+  await retry(jobs, 0, 1);
+  assert.deepEqual(await daysIn(store), { mail: 3 });
 });
 
 test('a survey reads a record only for the consumer that has moved, also beside ten times as many', async (t) => {

@@ -1,7 +1,7 @@
 /**
  * Supplies the metrics of consumer lag. A *survey* collects the lags of all consumers, from a `LagSource` (in this
  * file, the *source*), and the `LagGauge` keeps the largest. A survey may read the tracking of every stream, so it runs
- * only when somebody asks for metrics. The longer a survey takes, the longer the gauge rests before it allows the next.
+ * only when somebody asks for the lags. The longer a survey takes, the longer the gauge rests before the next one.
  */
 import type { Background } from '../../base/background.ts';
 import { finishesWithin } from '../../base/bounded-wait.ts';
@@ -34,8 +34,8 @@ export interface LagSource {
    */
   revision?(): Promise<string | undefined>;
   /**
-   * Yields every stream that has consumers. A stream that cannot be read is skipped for the purpose `'gauge'`, and
-   * throws for `'list'`.
+   * Yields every stream and feed that has consumers, unless it is deleted meanwhile. If one cannot be read, this
+   * throws, except that the purpose `'gauge'` skips it after an error that is not retryable.
    */
   all(purpose: 'gauge' | 'list'): AsyncIterable<StreamLags>;
   /** Yields recently used streams whose current lags can be computed from memory, without any read. */

@@ -1,6 +1,6 @@
 /**
  * Finds the consumers of all streams and feeds for a *survey*, in which `LagGauge` collects their lags. It does not
- * open the streams, because that would evict streams that are in use from the cache of open streams.
+ * open the consumed streams, because that would evict streams that are in use from the cache of open streams.
  */
 import { READ_COST } from '../../base/loop-share.ts';
 import type { LocalCoordinator } from '../../coordinator/embedded-coordinator.ts';

@@ -15,7 +15,7 @@ import type { OldestWaiting } from './oldest-waiting.ts';
 
 const KNOWN_MAX = 10_000;
 
-/** Resolves with `undefined` if no record waits or follows the consumer's offset. */
+/** Resolves with `undefined` if none of the consumer's unread records can still be read. */
 export type UnreadTime = (consumer: ConsumerOffset) => Promise<number | undefined>;
 
 /**
