@@ -720,7 +720,7 @@ suite('dashboard: the records that are there', { skip: reason, concurrency: 3 },
     await page.goBack();
     await expectOffsets(page, [4, 504, 1_004, 1_504, 2_001]);
     await search(page, { where: 'n:4' });
-    await page.waitForSelector('#records-notice:has-text("Field cannot be")');
+    await page.waitForSelector('#records-notice:has-text("Condition cannot be")');
     await search(page, { from: '1,2' });
     await page.waitForSelector('#records-notice:text("From must be an offset, such as 1,233.")');
   });
@@ -961,6 +961,13 @@ suite('dashboard: keeps its place', { skip: reason }, () => {
       page,
       range(0, 10).map((index) => 6 * index + 4),
     );
+    await fields.nth(0).fill('');
+    await fields.nth(2).press('Enter');
+    await expectOffsets(
+      page,
+      range(0, 20).map((index) => 3 * index + 1),
+    );
+    assert.equal(await page.evaluate('document.activeElement.name'), 'where', 'the focus outlasts its field');
     await expectNoMarkup(opened);
   });
 
@@ -1081,5 +1088,200 @@ suite('dashboard: losses, retries and long values', { skip: reason }, () => {
     await opened.page.selectOption('#view', 'text');
     assert.equal(await textOf(opened.page, '#records pre'), String.raw`\x1b[31m${IMAGE}\x1b[0m`);
     await expectNoMarkup(opened);
+  });
+});
+
+const TENANTS = ['logs.<b onclick=1>a&b:c?', `logs.${'long.'.repeat(20)}eu`];
+const MINUTE = 60_000;
+const FOUND = "[...document.querySelectorAll('#found th')].map((cell) => cell.textContent)";
+
+/** The rows of the search for the lines with these numbers, which take turns between the two tenants. */
+const rowsOf = (lines: number[]): string[] => lines.map((line) => `${TENANTS[line % 2]} ${line >> 1}`).reverse();
+
+async function expectFound(page: Page, lines: number[]): Promise<void> {
+  const shown = (): Promise<string[]> => page.evaluate(FOUND);
+  const expected = rowsOf(lines);
+  await until('the rows', async () => String(await shown()) === String(expected), PATIENCE).catch(() => undefined);
+  assert.deepEqual(await shown(), expected);
+}
+
+/** The search page of a store with these many lines, a minute apart. Every third is an error that holds markup. */
+async function searching(t: TestContext, lines: number, query = '', viewport = WIDE) {
+  const client = await served(t);
+  const start = Date.now() - (lines - 0.5) * MINUTE;
+  const append = async (numbers: number[]): Promise<void> => {
+    for (const [index, name] of TENANTS.entries()) {
+      const own = numbers.filter((line) => line % 2 === index);
+      const records = own.map((line) => ({
+        key: IMAGE,
+        value: JSON.stringify(line % 3 === 0 ? { level: 50, '<i>msg': SCRIPT, line } : { level: 30, line }),
+        timestamp: start + line * MINUTE,
+      }));
+      await (await client.store.stream(name)).appendMany(records);
+    }
+  };
+  await append(range(0, lines));
+  return { client, append, ...(await openPage(t, `${client.server.url}/#/search${query}`, { viewport })) };
+}
+
+async function searchAll(page: Page, fields: Record<string, string>): Promise<void> {
+  for (const [id, text] of Object.entries(fields)) await page.fill(`#search-${id}`, text);
+  await page.press('#search-prefix', 'Enter');
+}
+
+suite('dashboard: the search across streams', { skip: reason }, () => {
+  test('finds by prefix, time, conditions and text, shows markup as text, and fits narrow windows', async (t) => {
+    const opened = await searching(t, 120, '', { width: 820, height: 800 });
+    const { page, client } = opened;
+    await (await client.store.stream('other')).append(JSON.stringify({ level: 50, '<i>msg': SCRIPT }));
+    assert.ok(await page.isHidden('#search-results'));
+    await searchAll(page, { prefix: 'logs.', since: '1h', until: '10m', key: IMAGE, where: 'level>=50', text: SCRIPT });
+    await expectFound(page, multiples(3, 60, 110));
+    assert.equal(await textOf(page, '#search-status'), '17 records. There are no more.');
+    assert.ok(await page.isDisabled('#search-more'));
+    await page
+      .locator('#search [name="where"]')
+      .nth(1)
+      .fill(JSON.stringify({ '<i>msg': SCRIPT, line: { lt: 70 } }));
+    await page.keyboard.press('Enter');
+    await expectFound(page, [60, 63, 66, 69]);
+    assert.equal(await textOf(page, '#found td.bytes'), IMAGE);
+    await expectAccessible(page, 'the search');
+    for (const width of [820, NARROW.width]) {
+      await page.setViewportSize({ width, height: 800 });
+      assert.equal(await page.evaluate<number>('document.documentElement.scrollWidth'), width);
+      assert.ok((await page.locator('#found th').first().boundingBox())!.width > 150);
+    }
+    await searchAll(page, { prefix: IMAGE });
+    await page.getByText('No record matches.').waitFor();
+    await expectNoMarkup(opened);
+  });
+
+  test('an address shows the same rows later, after More and after Back', async (t) => {
+    const { page, append } = await searching(t, 300);
+    await searchAll(page, { since: '250m' });
+    await expectFound(page, range(200, 300));
+    await page.click('#search-more');
+    await expectFound(page, range(100, 300));
+    await append(range(300, 310));
+    const other = await openPage(t, 'about:blank');
+    await other.page.clock.setFixedTime(Date.now() + 600 * MINUTE);
+    await other.page.goto(page.url());
+    await expectFound(other.page, range(100, 300));
+    assert.ok(await other.page.getByText('This address leaves out newer records.').isVisible());
+    await other.page.click('#search-more');
+    await expectFound(other.page, range(50, 300));
+    for (let presses = 0; presses < 2; presses += 1) {
+      await searchAll(page, { where: 'level=50' });
+      await expectFound(page, multiples(3, 50, 310));
+    }
+    await page.goBack();
+    await expectFound(page, range(100, 300));
+    assert.equal(await page.inputValue('#search-where'), '');
+    await expectNoMarkup(other);
+  });
+
+  test('a row leads to its record, and Back to that row without another search, by keyboard alone', async (t) => {
+    const opened = await searching(t, 200);
+    const { page, client } = opened;
+    const searches = t.mock.method(client.store, 'search');
+    await page.press('#overview-link', 'Enter');
+    await page.press('#search-link', 'Enter');
+    await page.waitForSelector('#search');
+    await page.keyboard.press('Tab');
+    await page.keyboard.type('logs.');
+    await page.keyboard.press('Enter');
+    await expectFound(page, range(100, 200));
+    await page.focus('#search-form button');
+    for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
+    await expectFound(page, range(0, 200));
+    assert.equal(await page.evaluate('document.activeElement.id'), 'search-more');
+    await page.press('#found tr:nth-child(140) a', 'Enter');
+    await expectOffsets(page, range(30, 55));
+    assert.equal(await textOf(page, '#stream-name'), TENANTS[0]);
+    await page.goBack();
+    await page.waitForSelector('#found a:focus');
+    assert.equal(await textOf(page, ':focus'), `${TENANTS[0]} 30`);
+    assert.ok((await isInWindow(page, ':focus')) && (await isInWindow(page, '#search-more')));
+    assert.equal(searches.mock.callCount(), 2);
+    await expectNoMarkup(opened);
+  });
+
+  test('shows its progress, and More goes on after Stop, a failure or another view', async (t) => {
+    const { page } = await searching(t, 60);
+    // The server ends each page after 15 records, and answers only as many requests as the test allows.
+    let allowed = 1;
+    await page.route(/v1\/search/, async (route) => {
+      if (allowed === 0) return;
+      allowed -= 1;
+      await route.continue({
+        url: route
+          .request()
+          .url()
+          .replace(/limit=\d+/, 'limit=15'),
+      });
+    });
+    const ends = async (act: () => Promise<unknown>): Promise<unknown> =>
+      Promise.all([page.waitForEvent('requestfailed'), act()]);
+    await searchAll(page, { since: '60m' });
+    await expectFound(page, range(45, 60));
+    assert.match(await textOf(page, '#search-status'), /^Searching: 15 records, back to \d{4}-.* UTC\.$/);
+    const share = Number(await page.getAttribute('#search-progress', 'value'));
+    assert.ok(share > 0.2 && share < 0.3, String(share));
+    await expectAccessible(page, 'a running search');
+    await ends(() => page.press('#search-stop', 'Enter'));
+    assert.match(await textOf(page, '#search-status'), /^Stopped: 15 records/);
+    assert.ok((await page.isHidden('#search-progress')) && (await page.isDisabled('#search-stop')));
+    assert.equal(await page.evaluate('document.activeElement.id'), 'search-stop');
+    await page.route(/v1\/search/, (route) => route.abort(), { times: 1 });
+    await page.click('#search-more');
+    await page.waitForSelector('#search-notice:has-text("The server does not answer.")');
+    allowed = 1;
+    await page.click('#search-more');
+    await expectFound(page, range(30, 60));
+    assert.ok(await page.isHidden('#search-notice'));
+    await ends(() => page.click('#overview-link'));
+    allowed = Infinity;
+    await page.goBack();
+    await page.click('#search-more');
+    await expectFound(page, range(0, 60));
+  });
+
+  test('More goes on at a new address after 2,000 rows', async (t) => {
+    const { page } = await searching(t, 2_010, '?limit=5000');
+    await expectFound(page, range(10, 2_010));
+    await page.click('#search-more');
+    await expectFound(page, range(0, 10));
+  });
+
+  test('a refusal stands at its field, and the server takes each example of the help', async (t) => {
+    const { page, client } = await searching(t, 6, '?where=level>=50');
+    await expectFound(page, [0, 3]);
+    const expectRefusal = async (value: string, text: RegExp): Promise<void> => {
+      await page.waitForSelector('.browse:has([aria-invalid="true"]:focus) + #search-notice');
+      assert.equal(await page.inputValue('[aria-invalid="true"]'), value);
+      assert.match(await page.evaluate('document.activeElement.ariaDescribedByElements[0].textContent'), text);
+      assert.ok(await page.isHidden('#search-results'));
+    };
+    for (const condition of ['level', `level=${IMAGE.repeat(3)},60`]) {
+      await page.locator('#search [name="where"]').nth(1).fill(condition);
+      await searchAll(page, {});
+      await expectRefusal(condition, /^Condition cannot be "level.*: \w/);
+    }
+    await expectAccessible(page, 'a refusal');
+    assert.equal(await page.locator('main img').count(), 0);
+    await page.fill('[aria-invalid="true"]', '');
+    await searchAll(page, { prefix: 'logs.*' });
+    await expectRefusal('logs.*', /^Prefix is not a pattern/);
+    await searchAll(page, { prefix: '', until: 'noon' });
+    await expectRefusal('noon', /^Until must be a time/);
+    await searchAll(page, { until: '' });
+    await expectFound(page, [0, 3]);
+    assert.equal(await page.locator('[aria-invalid], .notice:visible').count(), 0);
+    const examples = await page.locator('#search-help code').allTextContents();
+    const answers = await Promise.all(
+      examples.map((text) => client.get(`/v1/search?where=${encodeURIComponent(text)}`)),
+    );
+    assert.deepEqual([...new Set(answers.map(({ status }) => status))], [200]);
   });
 });

@@ -84,6 +84,7 @@ const PAGE_FILES: Readonly<Record<string, string>> = {
   'record-list.js': SCRIPT,
   'record-reader.js': SCRIPT,
   'records.js': SCRIPT,
+  'search.js': SCRIPT,
   'selection.js': SCRIPT,
   'stream.js': SCRIPT,
   'streams.js': SCRIPT,

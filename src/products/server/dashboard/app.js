@@ -3,6 +3,7 @@ import { describe, Problem } from './api.js';
 import { ConsumersView } from './consumers.js';
 import { byId, setNote, setText } from './dom.js';
 import { Overview } from './overview.js';
+import { SearchView } from './search.js';
 import { StreamView } from './stream.js';
 import { bindTheme } from './theme.js';
 
@@ -10,14 +11,20 @@ const INTERVAL_MS = 1_000;
 const RETRY_MS = 3_000;
 
 /** By the id of their element. */
-const views = { overview: new Overview(), 'all-consumers': new ConsumersView(), stream: new StreamView() };
+const views = {
+  overview: new Overview(),
+  'all-consumers': new ConsumersView(),
+  search: new SearchView(),
+  stream: new StreamView(),
+};
 let timer;
 /** Answers to questions of a view that was left are dropped. */
 let turn = 0;
 
-/** `#/streams/{name}?{query}` names a stream, `#/consumers` all consumers, anything else the overview. */
+/** The addresses are `#/streams/{name}?{query}`, `#/search?{query}` and `#/consumers`. Any other is the overview. */
 function viewOfAddress() {
   if (location.hash === '#/consumers') return views['all-consumers'];
+  if (/^#\/search(?:\?|$)/.test(location.hash)) return views.search;
   const [, name] = /^#\/streams\/([^/?]+)(?:\?|$)/.exec(location.hash) ?? [];
   if (name === undefined) return views.overview;
   try {
@@ -73,6 +80,7 @@ function navigate() {
   const view = viewOfAddress();
   show(view);
   views.stream.leave();
+  views.search.stop();
   view.enter();
   void refresh();
 }
@@ -84,10 +92,11 @@ document.querySelector('.skip').addEventListener('click', (event) => {
   byId('main').focus();
 });
 window.addEventListener('hashchange', ({ oldURL, newURL }) => {
+  if (oldURL.split('?')[0] !== newURL.split('?')[0]) {
+    byId('main').focus({ preventScroll: true });
+    window.scrollTo(0, 0);
+  }
   navigate();
-  if (oldURL.split('?')[0] === newURL.split('?')[0]) return;
-  byId('main').focus({ preventScroll: true });
-  window.scrollTo(0, 0);
 });
 document.addEventListener('visibilitychange', () => {
   if (document.hidden) views.stream.leave();

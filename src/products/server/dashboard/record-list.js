@@ -5,7 +5,7 @@ import { byId, element, onPress, setEnabled, setNote, setRows } from './dom.js';
 import { count, plural } from './format.js';
 import { follow, readRange } from './record-reader.js';
 import { recordRow } from './records.js';
-import { fillForm, placed, queryOfForm, selectionOf, withFixedTimes } from './selection.js';
+import { fillForm, placed, queryOfForm, refusedField, selectionOf, withFixedTimes } from './selection.js';
 
 const PAGE = 25;
 /** Live keeps this many rows, and an address that names both ends of a page loads as many. */
@@ -197,8 +197,7 @@ export class RecordList {
     scroll.classList.toggle('live', this.#skipped !== undefined);
     scroll.classList.toggle('loading', this.#range === undefined && this.#failure === undefined);
     if (isAtEnd) scroll.scrollTop = scroll.scrollHeight;
-    // The server names the field as its parameter.
-    const failure = this.#failure && describe(this.#failure).replace(/^where/, 'Field');
+    const failure = this.#failure && (refusedField(byId('browse'), this.#failure)?.text ?? describe(this.#failure));
     setNote(byId('records-notice'), failure ?? this.#replaced);
     setNote(byId('records-note'), this.#stream && !this.#failure && this.#note());
     this.#entry?.rewrite(this.#shownQuery());

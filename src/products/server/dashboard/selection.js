@@ -11,6 +11,8 @@ const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 60
 const OFFSET = /^(\d{1,15}|\d{1,3}(,\d{3}){1,4})$/;
 /** The filters that the server takes more than once. */
 const REPEATABLE = ['where', 'contains'];
+/** The beginning of a message that names a parameter, and the value that it may quote. */
+const REFUSAL = /^(?:option )?(\w+)(?= cannot be ("(?:[^"\\]|\\.)*")|)/;
 /** The parameters that say where in a stream a page lies. `history` is the stream's token when it was shown. */
 const NO_PLACE = { from: '', at: '', after: '', before: '', history: '', live: '' };
 
@@ -67,12 +69,30 @@ export function fillForm(form, query) {
 
 function setFieldCount(form, name, wanted) {
   const labels = [...form.querySelectorAll('label')].filter(({ control }) => nameOf(control) === name);
-  for (const label of labels.splice(wanted)) label.remove();
+  for (const label of labels.splice(wanted)) {
+    if (label.control === document.activeElement) labels.at(-1).control.focus();
+    label.remove();
+  }
   for (let count = labels.length; count < wanted; count += 1) {
     const copy = labels[0].cloneNode(true);
     copy.lastElementChild.removeAttribute('id');
     labels.at(-1).after(copy);
   }
+}
+
+/**
+ * The `input` of the form that an error refuses, and the error's `text` with that field's label in place of the
+ * parameter's name. Returns `undefined` if the error is about no field.
+ */
+export function refusedField(form, { status, message }) {
+  const [subject, name, quoted] = (status === 400 && REFUSAL.exec(message)) || [];
+  const inputs = [...form.querySelectorAll('input')].filter((input) => nameOf(input) === name?.toLowerCase());
+  if (inputs.length === 0) return undefined;
+  // The server quotes the condition that it refuses, but of a long one only the beginning.
+  const refused = JSON.parse(quoted ?? '""');
+  const candidates = inputs.filter(({ value }) => value.trim().startsWith(refused));
+  const input = (refused && candidates.find(({ value }) => value.trim() === refused)) || candidates[0] || inputs[0];
+  return { input, text: input.labels[0].textContent.replace('(UTC)', '').trim() + message.slice(subject.length) };
 }
 
 function offsetOf(text) {
