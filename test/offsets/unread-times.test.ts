@@ -5,6 +5,7 @@ import type { Feed, Store, Stream } from '../../src/index.ts';
 import { consume } from '../../src/products/consume/index.ts';
 import { SegmentAccess } from '../../src/read/segment-access.ts';
 import { RecordBatch } from '../../src/record/record-batch.ts';
+import { ConsumerSource } from '../../src/store/consumer-source.ts';
 import { until } from '../support/child-processes.ts';
 import { numbered, openStore, StoreFolder } from '../support/test-store.ts';
 import { leaveWaiting } from '../support/waiting-records.ts';
@@ -137,7 +138,7 @@ test('the age follows a backlog of several keys, also if a survey has missed its
   }
   // With nothing left to wait, a consumer may trim its state.
   await retry(jobs, 900, 0);
-  const state = await jobs.readParts().context.consumers.open(jobs.streamId, 'mail', 'state');
+  const state = await new ConsumerSource(jobs).openPart('mail', 'state');
   await state.trim((await state.info()).nextOffset - 1);
   await jobs.appendMany(aged(3));
   await retry(jobs, 0, 1);
