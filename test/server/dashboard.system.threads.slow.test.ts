@@ -950,7 +950,7 @@ suite('dashboard: keeps its place', { skip: reason }, () => {
     const query = `?where=${encodeURIComponent(PAID)}&where=n=0`;
     const opened = await browsing(t, ordersFrom(0, 60), query);
     const { page } = opened;
-    const fields = page.locator('[name="where"]');
+    const fields = page.locator('#browse [name="where"]');
     await expectOffsets(page, multiples(6, 0, 60));
     assert.deepEqual(await Promise.all((await fields.all()).map((field) => field.inputValue())), [PAID, 'n=0', '']);
     await expectAccessible(page, 'several conditions');
@@ -979,7 +979,7 @@ suite('dashboard: keeps its place', { skip: reason }, () => {
     await page.check('#tail');
     await orders.appendMany(ordersFrom(12, 16));
     await expectOffsets(page, [2, 4, 8, 10, 14]);
-    assert.equal(await page.locator('[data-name="contains"]').count(), 2);
+    assert.equal(await page.locator('#browse [data-name="contains"]').count(), 2);
     await expectNoMarkup(opened);
   });
 
