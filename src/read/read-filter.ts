@@ -43,6 +43,11 @@ export function hasFilter(options: FilterOptions): boolean {
   return FILTER_OPTIONS.some((name) => options[name] !== undefined);
 }
 
+/** Whether the filter looks at more than times. */
+export function hasContentFilter(options: FilterOptions): boolean {
+  return FILTER_OPTIONS.some((name) => name !== 'since' && name !== 'until' && options[name] !== undefined);
+}
+
 /** Returns only the filter of a read's options, to pass it on to another read. */
 export function filterIn(options: FilterOptions): FilterOptions {
   return Object.fromEntries(FILTER_OPTIONS.map((name) => [name, options[name]]));
