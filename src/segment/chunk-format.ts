@@ -3,7 +3,7 @@
  * fully, so that a run can be read without the segment's footer. `docs/internals/formats/segment.md` explains each
  * field.
  *
- * Because scans skip the segment's header and footer, an intact chunk from another object could pass as valid. So a
+ * Because scans may skip the segment's header and footer, an intact chunk from another object could pass as valid. So a
  * chunk's checksum is the xxh64 of its bytes XOR the hash of the object key, which is never reused. A merge can then
  * bind a chunk to its new object by changing eight bytes. These designs were rejected:
  * - Seeding xxh64 with the key, or storing the key's hash among the checked bytes, would make a merge hash each chunk
@@ -32,14 +32,14 @@ export const CHUNK_HEADER_BYTES = 88;
 export const CHUNK_ALIGNMENT = 8;
 /** The checksum covers everything from here to the end of the chunk. */
 export const CHUNK_CHECKED_FROM = 8;
-/** With its header, a Bloom chunk takes at most the bytes of one request. That bounds the memory for filters. */
+/** With its header, a Bloom chunk takes at most 1 MiB, which bounds the memory that filters take in a reader or job. */
 export const BLOOM_BODY_BYTES_MAX: number = MIB - CHUNK_HEADER_BYTES;
 
 /** What a chunk carries. */
 export const CHUNK_TYPE = {
   /** User records in the body; tracking, if any, in the trailer. */
   records: 1,
-  /** Changes of tracking in the body: written only when a run has no records to carry them in a trailer. */
+  /** Changes of tracking in the body: written if the run has no newly built last chunk to carry them in a trailer. */
   trackingDelta: 2,
   /** The stream's whole tracking in the body, so that the tracking in its earlier chunks is no longer needed. */
   trackingSnapshot: 3,
@@ -79,8 +79,8 @@ export const CHUNK_FIELD = {
 
 /**
  * The fields of a chunk's header, apart from checksum, magic and version. Readers add `frameBase` to the offsets in the
- * frames. `offsetSpan` counts the covered offsets. `rawBytes` and `storedBytes` measure the body before and after
- * compression.
+ * frames. `offsetSpan` counts the covered offsets. `storedBytes` is the size of the body in the segment, and `rawBytes`
+ * its size once it is decompressed or unpacked.
  */
 export interface ChunkHeader {
   readonly type: number;

@@ -123,8 +123,8 @@ export function ownChunkBody(chunk: StoredChunk, target?: Uint8Array): Uint8Arra
 }
 
 /**
- * As `chunkBody`, but the body is decompressed on demand: `reach(end)` makes its first `end` bytes available. The bytes
- * are valid until this thread decodes another chunk.
+ * As `chunkBody`, but LZ4 is decompressed on demand: `reach(end)` makes the body's first `end` bytes available. A
+ * packed body is unpacked at once. The bytes are valid until this thread decodes or packs another chunk.
  */
 export function lazyChunkBody(chunk: StoredChunk): LazyBytes {
   const body = restored(chunk, decompressLazily);
@@ -140,7 +140,7 @@ export function lazyChunkBody(chunk: StoredChunk): LazyBytes {
   };
 }
 
-/** Calls `decode` with the stored body of a verified chunk, and reports its errors as corruption of that chunk. */
+/** Calls `decode` with a verified chunk's stored body. Its errors, except a lack of memory, count as corruption. */
 export function restored<T>(chunk: StoredChunk, decode: (codec: Codec, stored: Uint8Array, rawBytes: number) => T): T {
   const { codec, storedBytes, rawBytes } = chunk.header;
   const stored = chunk.bytes.subarray(CHUNK_HEADER_BYTES, CHUNK_HEADER_BYTES + storedBytes);

@@ -48,7 +48,8 @@ export interface ChunkRange {
   readonly readBytes?: number;
   /**
    * A pool from which reads borrow their buffers. With it, a chunk is valid only until the next one is asked for, and
-   * the source must not keep the buffers that it returns. Without it, chunks stay valid.
+   * the source must not keep the buffers that it returns. Without it, a chunk stays valid as long as the bytes that the
+   * source has returned, unless `joined` is given.
    */
   readonly memory?: SpareMemory | undefined;
   /**

@@ -32,8 +32,8 @@ export interface CopiedSegment {
 
 /**
  * Copies the segment to `sink` and commits it. The copy gets `storeId`, or by default the original's store id. Throws
- * `ERR_MILLRACE_SEGMENT_CORRUPT`, `ERR_MILLRACE_FOREIGN_FILE`, or an error of the source or the sink, after it has
- * aborted the sink.
+ * as `SegmentReader.open` does, also for a corrupt header or chunk, or with an error of the sink. It aborts the sink
+ * first.
  */
 export async function copySegment(
   source: SegmentSource,

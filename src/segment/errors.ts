@@ -11,7 +11,7 @@ export function segmentCorrupt(objectKey: string, position: number, problem: str
   );
 }
 
-/** The segment is whole, but another store wrote it. */
+/** The segment's header or footer has a valid checksum, but names another store. */
 export function foreignSegment(objectKey: string, expected: Uint8Array, found: Uint8Array): MillraceError {
   const ours = Buffer.from(expected).toString('hex');
   const theirs = Buffer.from(found).toString('hex');

@@ -89,7 +89,7 @@ export class FooterBuilder {
     view.setBigUint64(at + INDEX_FIELD.checksum, checksum, true);
   }
 
-  /** Makes the chunks with these `indexes` name the last chunk as their Bloom chunk. */
+  /** Marks the last chunk as a Bloom chunk, which holds the filters of the chunks with these `indexes`. */
   addBlooms(indexes: readonly number[]): void {
     const view = this.#chunks.view;
     for (const index of [...indexes, this.chunks - 1]) {

@@ -108,7 +108,7 @@ export function checkVersion(
   if (version < 1) throw segmentCorrupt(objectKey, position, `expected a format version from 1, found ${version}`);
 }
 
-/** Throws unless the store id and object key hash are those of the segment that is expected. */
+/** Throws unless the store id and object key hash are the expected ones. `storeId: 'any'` turns off both checks. */
 export function checkIdentity(storeId: Uint8Array, keyHash: bigint, position: number, expected: ExpectedSegment): void {
   if (expected.storeId === 'any') return;
   if (!bytesEqual(storeId, expected.storeId)) throw foreignSegment(expected.objectKey, expected.storeId, storeId);

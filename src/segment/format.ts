@@ -17,8 +17,8 @@
  * `SegmentWriter` writes front to back to a *sink*: the header, then each run's chunks, which `FrameChunker` fills,
  * then the footer and the tail, and last it commits the object. Readers fetch byte ranges from a *source*. A *scan*,
  * which reads a run's chunks in order, gets the run's range from the coordinator, and needs only the chunks
- * (`chunk-stream.ts`). A search within a run first opens the footer, which the tail locates (`reader.ts`). `verify.ts`
- * and `copy.ts` check every byte.
+ * (`chunk-stream.ts`). To skip chunks, a reader first opens the footer, which the tail locates (`reader.ts`).
+ * `verify.ts` checks every byte, and `copy.ts` every checksum.
  *
  * Invariants:
  * - Each chunk of a run begins at the offset where the previous one ends.
@@ -48,11 +48,12 @@ export const RUN_BYTES = 112;
 export const INDEX_ENTRY_BYTES = 32;
 export const TAIL_BYTES = 32;
 
-/** A reader opens a segment by reading this many bytes at its end, which usually hold the whole footer and the tail. */
+/** A reader opens a segment by reading up to this many bytes at its end, which usually hold the footer and the tail. */
 export const TAIL_READ_BYTES: number = 64 * 1024;
 /**
  * A reader opens a segment by reading its size divided by this, if that is more than `TAIL_READ_BYTES`. That covers the
- * chunk index if chunks average 16 KiB, which is about what a full chunk of JSON takes when compressed.
+ * chunk index if chunks average 16 KiB, which is about what a full chunk of JSON takes with LZ4. Packed chunks are
+ * smaller, so their index may take a second read.
  */
 export const TAIL_READ_DIVISOR = 384;
 
@@ -153,7 +154,7 @@ export function delayOf(lateness: number): number {
 
 /** A run as the footer holds it. */
 export interface FooterRun extends SegmentRun {
-  /** The coordinator assigns the first offset; offsets here count from 0. */
+  /** Whether the offsets here count from 0, because the coordinator assigns the real first offset. */
   readonly relative: boolean;
   /**
    * How far timestamps are out of order (see `delayOf`): 0 if that is not stated, and 1 if the chunks are in order of
@@ -168,7 +169,7 @@ export interface FooterRun extends SegmentRun {
 export interface SegmentFacts {
   readonly storeId: Uint8Array;
   readonly objectKey: string;
-  /** When the segment was written, in milliseconds since 1970, as the store's clock told the time. */
+  /** When the work that wrote the segment began, in milliseconds since 1970. */
   readonly createdAt: number;
 }
 

@@ -1,8 +1,8 @@
 /**
  * Divides the frames of one run into chunks, whose size depends on the `ChunkForm`: chunks hold about 64 KiB
- * uncompressed, or 16 KiB in the form `small`, and those of the form `zstd` are packed. Flushes and compaction jobs add
- * the frames. The chunker copies them into the *open chunk*, the one being filled, which lies in the memory where the
- * segment's writer compresses it.
+ * uncompressed, or 16 KiB in the form `small`, and those of the form `zstd` are packed if that saves enough. A frame is
+ * never split, so a chunk can be larger. The chunker copies the caller's frames into the *open chunk*, the one being
+ * filled, which lies in the memory where the segment's writer compresses it.
  */
 import { assert } from '../base/assert.ts';
 import { decompressForNow } from '../codec/compression.ts';

@@ -1,6 +1,7 @@
 /**
  * Collects output in page-aligned buffers and hands it to a `SegmentSink` in whole pages, so that direct I/O needs no
- * further copy. There are two buffers, so that one can fill while the other is being written.
+ * further copy. A sink that `copies` gets ordinary, smaller buffers. There are two buffers, so that one can fill while
+ * the other is being written.
  */
 import { assert, AssertionError } from '../base/assert.ts';
 import { PAGE_BYTES } from '../base/bytes.ts';

@@ -2,7 +2,7 @@
 import { segmentCorrupt } from './errors.ts';
 
 export interface SegmentSource {
-  /** Bytes of the whole object. */
+  /** The size of the whole object. A scan, which needs no footer, may instead give the end of the bytes it reads. */
   readonly size: number;
   /** Reads exactly `length` bytes at `position`. The source may use `into`, a buffer of that length, or ignore it. */
   read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array>;

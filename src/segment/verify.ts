@@ -1,6 +1,6 @@
 /**
- * Reads a whole segment and checks every byte, in bounded memory. It continues after corruption, so that one report
- * names all the problems.
+ * Reads a whole segment and checks every byte, one chunk at a time. It continues after a corrupt header or chunk, so
+ * that one report names many problems. A corrupt footer ends the check, because the footer locates the chunks.
  */
 import { viewOf } from '../base/bytes.ts';
 import { Slicer } from '../base/slices.ts';

@@ -1,8 +1,8 @@
 /**
- * Writes a segment front to back. Whatever the segment's size, the writer holds only two output buffers, one chunk, the
- * filters of two Bloom chunks and the footer. It usually runs in a worker of a flush or a compaction job, and the
- * thread must have awaited `loadChecksum`, which loads the hash function. Callers either pass a chunk's body, or first
- * *gather* it by copying frames into `memory`.
+ * Writes a segment front to back. Beside the footer, which grows with the segment, the writer holds only two output
+ * buffers, one chunk, and the filters of up to two Bloom chunks. It usually runs in a worker of a flush or a compaction
+ * job, and the thread must have awaited `loadChecksum`, which loads the hash function. Callers either pass a chunk's
+ * body, or first *gather* it by copying frames into `memory`.
  *
  * Callers must await each call before the next. After any error only `abort` is allowed.
  */
@@ -53,7 +53,7 @@ import type { SegmentSink } from './sink.ts';
  */
 export interface ChunkFacts {
   readonly type: ChunkType;
-  /** The requested compression. If it saves too little, the writer stores the body uncompressed instead. */
+  /** The requested compression. The writer falls back from packing to LZ4, and from LZ4 to none: see `storeBody`. */
   readonly compression: ChunkForm;
   /** The offset at which the run's previous chunk ends, or the run's first offset. A relative run counts from 0. */
   readonly firstOffset: number;
@@ -116,7 +116,7 @@ export class SegmentWriter {
   #lastRun: FooterRun | undefined;
   #state: 'open' | 'busy' | 'ended' = 'open';
 
-  /** `writeBytes` is the size of one write to the sink. */
+  /** `writeBytes` is the size of one write to the sink. It is ignored if the sink `copies`. */
   constructor(sink: SegmentSink, facts: SegmentFacts, writeBytes?: number) {
     assert(facts.storeId.length === STORE_ID_BYTES, 'a store id has 16 bytes');
     this.#sink = sink;
@@ -126,10 +126,7 @@ export class SegmentWriter {
     this.#output.put(encodeSegmentHeader(facts));
   }
 
-  /**
-   * The size that the segment would have if it were finished now. Callers use it to decide when to start another
-   * segment.
-   */
+  /** Between runs, the size that the segment would have if it were finished now. */
   get bytes(): number {
     return alignUp(this.#output.position + this.#footer.bytes + TAIL_BYTES, PAGE_BYTES);
   }
@@ -236,7 +233,7 @@ export class SegmentWriter {
     this.#done();
   }
 
-  /** Whether the open run has Bloom filters for `writeBlooms`. */
+  /** Whether `writeBlooms` would write anything. It leaves out the filters of a very small run. */
   get hasBlooms(): boolean {
     return this.#blooms.isDue;
   }

@@ -76,7 +76,10 @@ export interface JobReport {
 /** How often a commit is attempted while the coordinator cannot be reached. */
 const COMMIT_ATTEMPTS = 8;
 const COMMIT_PAUSE = 200;
-/** The work of `DateMarkers.save` for one stream, and of one call to the coordinator. Each run involved adds to it. */
+/**
+ * Roughly the microseconds of `DateMarkers.save` for one stream, and of one call to the coordinator. Each run involved
+ * adds one. A `Slicer` adds these up to decide when to let the event loop run.
+ */
 const SAVE_WORK = 40;
 const CALL_WORK = 8;
 
@@ -205,8 +208,8 @@ class JobRun {
 
   /**
    * Fetches the runs with *needed* tracking, which is a stream's newest snapshot and the deltas after it. It does so
-   * for each stream whose input runs hold tracking or begin below the log start. If a new snapshot makes the answer
-   * outdated, the job only copies more tracking than it has to.
+   * for each stream whose input runs hold tracking or begin below the log start, and returns the oldest such run and
+   * those in the inputs. If a new snapshot makes the answer outdated, the job only copies more tracking than it has to.
    */
   async #neededTracking(): Promise<Map<number, readonly FoundRun[]>> {
     const { coordinator } = this.#environment;
@@ -295,8 +298,8 @@ class JobRun {
 
   /**
    * Renews the lease until the job has ended. A failed renewal is retried at the next heartbeat. The job is cancelled
-   * if a renewal is refused, or if none has succeeded for the length of the lease. That length is measured from before
-   * the last successful request was sent, so the job gives up no later than the coordinator ends the lease.
+   * if a renewal is refused, or if none has succeeded for the length of the lease, counted from before the last
+   * successful request was sent. That is checked only after each attempt, so the job may outlast its lease.
    */
   async #keepAlive(): Promise<void> {
     const { coordinator, settings, clock, sleep } = this.#environment;

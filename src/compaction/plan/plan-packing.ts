@@ -1,6 +1,7 @@
 /**
- * Decides which jobs pack. Normally all do, unless merges are behind or appends are fast. An unpacked object that no
- * job takes gets a rewrite whose only purpose is packing. With `force`, so does a packed object without Bloom filters.
+ * Decides which jobs pack. Normally all do, unless merges are behind or appends are fast. An unpacked object with a
+ * zstd stream that no job takes gets a rewrite whose only purpose is packing, once it is old enough. With `force`, so
+ * does an object that was packed before there were Bloom filters.
  */
 import { PAGE_BYTES } from '../../base/bytes.ts';
 import { isFirstGeneration } from '../../record/generation.ts';
@@ -11,9 +12,11 @@ import { groupsOf, liveBytesOf, liveRunsOf, type Plan, type PlanContext, planOf 
 const OVERDUE_AGE = 3_600_000;
 
 /**
- * Returns the `plans` of the other planners, with permission to pack. They do not get it while merges are *behind*:
- * when more merges are due than can run at once, or the store has over twice its bound of runs. If fewer than
- * `maxConcurrentJobs` jobs would run, it adds jobs that only pack, but at most one in a background round.
+ * Returns the `plans` of the other planners, with permission to pack. They do not get it if together they read
+ * `packedBytes` or more. Unless a call of `compact()` is under way, they also do not get it while appends are fast, or
+ * while merges are *behind*: when more merges are due than can run at once, or the store has over twice its bound of
+ * runs. Unless those bytes or merges forbid packing, it adds jobs that only pack while fewer than `maxConcurrentJobs`
+ * jobs would run, but without such a call at most one.
  */
 export function withPacking(plans: Plan[], context: PlanContext): Plan[] {
   const { view, settings, limits, force, busy, isCall = false, packedBytes = 0, freeBytes = Infinity } = context;

@@ -132,10 +132,7 @@ export interface Wave<Input> {
    * The bytes that the object store's writer may buffer for each output, or `undefined` if its writers do not buffer.
    */
   readonly writerBytes: readonly (number | undefined)[];
-  /**
-   * The expected size of each output. An output can be larger if a stream's compression has been turned off since its
-   * inputs were written.
-   */
+  /** The expected size of each output. An output can be larger: see `expectedBytes`. */
   readonly outputBytes: readonly number[];
 }
 
@@ -403,8 +400,8 @@ function groupsOf({ outputs }: LayoutOutputs, joined: (run: LayoutRun) => boolea
 /**
  * Estimates an output's size, assuming that all bytes and chunks of its parents are kept. It is usually smaller,
  * because jobs join chunks and drop dead records. It can be larger, because small chunks get the stream's current
- * compression, which may be none, and very large chunks, which earlier releases wrote, are split into several, each
- * with its own header.
+ * compression, which may be none. Of the chunks that earlier releases wrote, packed ones also gain Bloom filters, and
+ * very large ones are split into several, each with its own header.
  */
 function expectedBytes(runs: readonly LayoutRun[]): number {
   let bytes = 0;

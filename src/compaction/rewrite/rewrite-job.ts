@@ -39,11 +39,11 @@ export interface RewriteJob {
   readonly streamRetentions?: ReadonlyMap<number, number>;
   /** By object key, the commit times of the compacted inputs with tombstones, whose age counts from that time. */
   readonly compactedAt: ReadonlyMap<string, number>;
-  /** The keys of the inputs that are packed, and have Bloom filters. Default none. */
+  /** The keys of the inputs whose chunks are packed and have Bloom filters, as far as they can. Default none. */
   readonly packedKeys?: ReadonlySet<string>;
   /** The limit on the bytes that the job reads per second. */
   readonly bytesPerSecond: number;
-  /** The memory that the job may use, in bytes. */
+  /** The memory that the job plans with, in bytes. `rewrite.ts` says by how much it may exceed that. */
   readonly memoryBytes: number;
   /**
    * Whether the job may wait before it starts, if the jobs of all stores in the process share a limited amount of
@@ -76,7 +76,7 @@ export interface RewriteCounters {
   chunksPassed: number;
   chunksWritten: number;
   recordsRead: number;
-  /** Records that are in no output, because they were replaced by key, trimmed or truncated. */
+  /** Records that are in no output, because they were replaced by key, trimmed, truncated or expired tombstones. */
   recordsDropped: number;
   /** The most bytes that the input buffers held at once. */
   peakBufferedBytes: number;

@@ -4,8 +4,8 @@
  *
  * `job-memory.ts` divides the outputs into *waves*, each of which is written in one pass over the inputs. In a
  * directory, there is only one wave. The job's memory limit covers buffers for each input and each open output, and the
- * record keys of one stream. A job may exceed it by the size of its largest chunk, and by more if even the smallest
- * buffers do not fit.
+ * record keys of one stream. A job may exceed it by the size of its largest chunk, by a few MiB to pack chunks and hold
+ * their Bloom filters, and by more if even the smallest buffers do not fit.
  */
 import { tmpdir } from 'node:os';
 import type { Clock } from '../../base/clock.ts';

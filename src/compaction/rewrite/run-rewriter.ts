@@ -1,11 +1,14 @@
 /**
- * Writes one output run from its parents. A large chunk in which nothing changes is copied as it is stored. Any chunk
- * that loses records, or is large and has yet to be packed, is taken apart into frames, filtered, and built again. A
- * record's *ordinal* is its number among the stream's records whose keys the job compares. A packed chunk that is
- * copied keeps its Bloom filter, which follows in a later chunk of its parent.
+ * Writes one output run from its parents. A large chunk in which nothing changes is copied as it is stored, unless it
+ * ends with tracking, which a job writes anew. Any chunk that loses records, or is large and has yet to be packed, is
+ * taken apart into frames, filtered, and built again. A record's *ordinal* is its number among the stream's records
+ * whose keys the job compares.
+ *
+ * A packed chunk that is copied keeps its Bloom filter, which follows in a later chunk of its parent. If the output is
+ * packed and the chunk's object is not marked as having filters, the chunk is unpacked to build a new filter instead.
  *
  * Small chunks are decompressed, joined and compressed as one, so that bytes which repeat between them are compressed
- * too. Rejected designs:
+ * too. A small packed chunk counts as large if its parent is the only one with readable offsets. Rejected designs:
  * - Reusing the LZ4 matches (back-references) of the small chunks, instead of searching anew, saves at most 4% of the
  *   CPU time of `npm run bench -- ageing`, and stores up to 2% more.
  * - Joining without searching for matches, searching at fewer positions, and copying 16 KiB chunks without joining them
@@ -69,9 +72,9 @@ interface ChunkShare {
   readonly to: number;
   readonly base: number;
   readonly ordinal: number;
-  /** Whether the output is to be packed, and the chunk's object is not, or has no Bloom filters. */
+  /** Whether the output is to be packed, and the chunk's object is unpacked or was packed without Bloom filters. */
   readonly awaitsPacking: boolean;
-  /** A chunk with fewer uncompressed bytes than this is joined with its neighbours. */
+  /** A chunk with fewer uncompressed bytes than this is small. */
   readonly passedBytesMin: number;
   /**
    * Whether the chunk's parent supplies all readable offsets of the output run, so that no other parent's chunks follow
@@ -144,7 +147,7 @@ export class RunRewriter {
     });
   }
 
-  /** Copies a parent's readable records. It returns a promise only if it has to wait. */
+  /** Copies a parent's readable records. It returns no promise if it has finished at once. */
   #copyParent(
     output: OpenOutput,
     run: LayoutRun,

@@ -40,7 +40,10 @@ export class ViewLoader {
    */
   #isBehind = true;
 
-  /** Without `readFooter`, a run's dead bytes are estimated from the share of its offsets that were removed. */
+  /**
+   * Without `readFooter`, a run's dead bytes are estimated from the share of its offsets that were removed. With
+   * `showsInline`, views list all inline objects, even the newest, which planners do not need.
+   */
   constructor(coordinator: Coordinator, settings: CompactionSettings, readFooter?: FooterReader, showsInline = false) {
     this.#showsInline = showsInline;
     this.#coordinator = coordinator;
@@ -52,8 +55,8 @@ export class ViewLoader {
 
   /**
    * Loads a view. With `force`, it looks for replaced tracking even in objects that hold little tracking. `thorough`
-   * lifts the limit on the footers that are read, and `signal` ends the wait for footers. `withStreams` makes sure that
-   * every object has its `streamIds`.
+   * lifts the limit `FOOTERS_MAX`, and `signal` ends the wait for footers. `withStreams` makes sure that every object
+   * has its `streamIds`.
    */
   async load(force = false, thorough = false, signal?: AbortSignal, withStreams = false): Promise<CompactionView> {
     const committed = await this.#coordinator.listObjects({ state: 'committed' });

@@ -22,16 +22,16 @@ export interface ObjectFacts extends Generation {
   readonly rewriteBy: number | undefined;
   /**
    * If the object holds records of deleted streams, whose settings are gone, an estimate of the length of their
-   * deletion deadline.
+   * deletion deadline. Without such a deadline, it is `Infinity` or absent.
    */
   readonly orphanedDeadline?: number;
   readonly liveRuns: number;
   readonly liveBytes: number;
-  /** The size that the object would have with only its live records. That equals `bytes` while none of them is dead. */
+  /** The estimated size of the object with only its live records. That equals `bytes` while it holds no dead data. */
   readonly cleanBytes: number;
   /** The class that holds most of its live bytes. */
   readonly className: string;
-  /** The bytes of tracking in live runs that later snapshots replace. */
+  /** The bytes of tracking in live runs that later snapshots replace. It may be 0 if the object has little tracking. */
   readonly supersededBytes: number;
   /**
    * The parts of the object's keyed streams. Later views have the same instance, until the object's runs are fetched
@@ -53,7 +53,7 @@ export interface CompactionView {
   readonly streams: number;
 }
 
-/** Returns the share of an object that a rewrite would free. */
+/** Estimates the share of an object that a rewrite would free by dropping its dead data. */
 export function dirtyRatioOf(object: Pick<ObjectFacts, 'bytes' | 'cleanBytes'>): number {
   return Math.max(0, 1 - object.cleanBytes / object.bytes);
 }
