@@ -23,19 +23,20 @@ export async function readRange(
   throw segmentCorrupt(objectKey, position, `the object store returned ${bytes.length} of ${length} bytes`);
 }
 
-/** `readingAhead` passes reads of this size and larger straight to the source. */
+/** `readingAhead` reads ahead only for reads below this size. */
 const SMALL_READ_BYTES = 32 * 1024;
 const READ_AHEAD_BYTES = 1024 * 1024;
 
 /**
  * Wraps a source so that small reads are served from one larger read, which never goes beyond `end()`. A pass over many
- * small runs would otherwise take a request for each.
+ * small runs would otherwise take a request for each. A large read is served from those bytes too if they hold all of
+ * it, because a small read, such as that of a Bloom chunk, may come between any two large ones.
  */
 export function readingAhead(source: SegmentSource, end: () => number): SegmentSource {
   let held: { readonly position: number; readonly bytes: Uint8Array } = { position: 0, bytes: new Uint8Array(0) };
   const read: SegmentSource['read'] = async (position, length, into) => {
-    if (length >= SMALL_READ_BYTES || position + length > end()) return source.read(position, length, into);
     if (position < held.position || position + length > held.position + held.bytes.length) {
+      if (length >= SMALL_READ_BYTES || position + length > end()) return source.read(position, length, into);
       held = { position, bytes: await source.read(position, Math.min(READ_AHEAD_BYTES, end() - position)) };
     }
     const from = position - held.position;

@@ -1,6 +1,7 @@
 /** Bloom chunks in runs that need several, and what `verify` makes of wrong ones. */
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
+import { SeededRandom } from '../../src/base/random.ts';
 import { bloomOf } from '../../src/codec/bloom-filter.ts';
 import { loadChecksum } from '../../src/codec/checksum.ts';
 import { KIB, MIB } from '../../src/limits/limits.ts';
@@ -110,6 +111,23 @@ test('verify reports a filter that lacks a string, although its checksum holds',
   });
   assert.equal(problems.length, 2);
   for (const problem of problems) assert.match(problem, /its Bloom filter in chunk 3 lacks one of its keys or strings/);
+});
+
+test('verify reads large runs with small Bloom chunks only once', async () => {
+  const random = new SeededRandom(1);
+  const { content } = await writeSegment(async (writer) => {
+    for (let streamId = 1; streamId <= 20; streamId += 1) {
+      const value = text(`{"id":"one","text":"${Buffer.from(random.bytes(40 * KIB)).toString('hex')}"}`);
+      writer.beginRun(streamId, 0);
+      await writer.addChunk(recordsChunk(streamId, 0, [value], { compression: 'zstd' }));
+      await writer.writeBlooms();
+      assert.equal(writer.endRun().chunks, 2);
+    }
+  });
+  const source = new MemorySource(content);
+  assert.deepEqual((await verifySegment(source, FACTS)).problems, []);
+  const bytes = source.reads.reduce((sum, { length }) => sum + length, 0);
+  assert.ok(bytes < 1.2 * content.length, `${bytes} bytes were read of ${content.length}`);
 });
 
 test('verify reports a corrupt Bloom chunk once, and counts the records before it', async () => {
