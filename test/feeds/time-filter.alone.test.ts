@@ -198,6 +198,19 @@ test('a seek finds records at offsets that the reader has passed before a trunca
   assert.ok(passed() > 20_000);
 });
 
+test('a seek for a range of positions does not go through the rest of the index', async (t) => {
+  const { store, feed } = await setUp(t, 2, 0);
+  // The search finds no entry of this stream, whose only timely record lies before the range.
+  await (await store.stream('quiet')).append('', { timestamp: START });
+  await fill(store, 2, 1, 100_000);
+  await store.flush();
+  const passed = watchSeeks(t);
+  const plans = t.mock.method(WindowPlan.prototype, 'fill').mock;
+  assert.deepEqual(await positions(feed, { from: 1, to: 20_000, until: START + 1 }), []);
+  const slots = plans.calls.reduce((sum, call) => sum + (call.this as WindowPlan).slots, 0);
+  assert.ok(passed() > 0 && slots < 50_000, `${slots} slots were planned, and seeks passed ${passed()} positions`);
+});
+
 test('a reader from the oldest record seeks only while it has no gap to report', async (t) => {
   const { store, feed } = await setUp(t, 2, 10_000);
   const rare = await store.stream('rare');

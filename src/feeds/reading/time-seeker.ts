@@ -113,7 +113,9 @@ export class TimeSeeker {
     const streamsMax = Math.min(STREAMS_MAX, Math.floor(this.#idleSlots / STREAM_SLOTS));
     this.#dueSlots *= 2;
     try {
-      const position = await this.#nextTimelyPosition(from, streamsMax);
+      // The search may look beyond `end`, where the first timely record of a quiet stream may just have been appended.
+      // But it looks only as far again, so that a read of few positions never goes through the rest of a long index.
+      const position = await this.#nextTimelyPosition(from, end + (end - from), streamsMax);
       return Math.max(from, this.#silentEnd(Math.min(position, end)));
     } catch (error) {
       // The reader goes on with windows. They repeat a lookup after a merge, wait out an outage, and deliver the
@@ -127,8 +129,11 @@ export class TimeSeeker {
     return Math.min(end, this.#missed?.silentEnd ?? Infinity);
   }
 
-  /** Returns a position no later than the next timely record, or `from` if there are over `streamsMax` streams. */
-  async #nextTimelyPosition(from: number, streamsMax: number): Promise<number> {
+  /**
+   * Returns a position no later than the next timely record, or `from` if there are over `streamsMax` streams. It
+   * searches the index only below the position `to`.
+   */
+  async #nextTimelyPosition(from: number, to: number, streamsMax: number): Promise<number> {
     const { coordinator } = this.#context;
     const { indexId, prefix } = this.#feed;
     // Ask for the index's high watermark first, so that the listing has every stream with a position below it.
@@ -146,7 +151,7 @@ export class TimeSeeker {
     for await (const page of pagesOfStreams(coordinator, [...timely.keys()])) {
       for (const { streamId, name } of page) if (isHiddenName(name)) timely.delete(streamId);
     }
-    return timely.size === 0 ? storedEnd : Math.min(storedEnd, await this.#search(from, timely));
+    return timely.size === 0 ? storedEnd : Math.min(storedEnd, await this.#search(from, to, timely));
   }
 
   /**
@@ -203,12 +208,13 @@ export class TimeSeeker {
   }
 
   /**
-   * Returns a position from `from` on that is no later than any record at or above its stream's offset in `timely`. A
-   * binary search, which starts near the feed's end, guesses the range with the first such record. The range then grows
-   * until it has an entry of each stream at or below that offset, which proves that no such record lies before it.
+   * Returns a position from `from` to `to` that is no later than any record at or above its stream's offset in
+   * `timely`. A binary search, which starts near the end, guesses the range with the first such record. The range then
+   * grows until it reaches `from`, or has an entry of each stream at or below that offset, which proves that no such
+   * record lies before it.
    */
-  async #search(from: number, timely: ReadonlyMap<number, number>): Promise<number> {
-    const end = await this.#feed.index.end(from);
+  async #search(from: number, to: number, timely: ReadonlyMap<number, number>): Promise<number> {
+    const end = Math.min(to, await this.#feed.index.end(from));
     let low = from;
     let high = end;
     for (let step = RANGE_POSITIONS; high - low > RANGE_POSITIONS; step *= 4) {
