@@ -1,6 +1,6 @@
-/** The schemas that releases up to 0.8.0 have made. */
+/** The schemas that releases up to 0.9.0 have made. */
 
-/** What those releases added to a schema without changing its version. */
+/** What the releases up to 0.8.0 added to a schema without changing its version. */
 const ADDITIONS = {
   identity: 'ALTER TABLE store REPLICA IDENTITY FULL',
   changes: `CREATE SEQUENCE changes_place_seq MAXVALUE 16384 CYCLE;
@@ -22,10 +22,11 @@ const ADDITIONS = {
 export type Addition = keyof typeof ADDITIONS;
 
 /** SQL that turns a new schema into an older one, which must be able to hold its contents. */
-export function turnBack(schema: string, version: 3 | 4 | 5, additions: readonly Addition[] = []): string {
+export function turnBack(schema: string, version: 3 | 4 | 5 | 6, additions: readonly Addition[] = []): string {
+  const unnumbered = `SET LOCAL search_path = ${schema}; DELETE FROM schema_versions WHERE version > ${version}`;
+  if (version === 6) return unnumbered;
   return [
-    `SET LOCAL search_path = ${schema}`,
-    `DELETE FROM schema_versions WHERE version > ${version}`,
+    unnumbered,
     'DROP TABLE change_notes, consumer_stamps; DROP INDEX streams_emptied; ALTER TABLE store REPLICA IDENTITY DEFAULT',
     'ALTER TABLE feeds ADD FOREIGN KEY (stream_id) REFERENCES streams ON DELETE CASCADE',
     `UPDATE streams SET config = jsonb_set(config, '{compression}', to_jsonb(config ->> 'compression' ||

@@ -38,7 +38,7 @@ class Site {
   }
 
   /** Makes a store with all that the version can hold, and returns its contents. */
-  async fill(version: 3 | 4 | 5, additions: readonly Addition[] = []): Promise<unknown> {
+  async fill(version: 3 | 4 | 5 | 6, additions: readonly Addition[] = []): Promise<unknown> {
     const store = await this.open(version > 3 ? INLINE : {});
     if (version > 4) await store.feed('all', { prefix: '' });
     const orders = await store.stream('orders', { metadata: { team: 'billing' } });
@@ -86,8 +86,8 @@ class Site {
   }
 }
 
-function goldenDump(): string {
-  return readFileSync(new URL('../../golden/schema-6.sql', import.meta.url), 'utf8');
+function goldenDump(version = SCHEMA_VERSION): string {
+  return readFileSync(new URL(`../../golden/schema-${version}.sql`, import.meta.url), 'utf8');
 }
 
 function layoutIn(dump: string): string[] {
@@ -129,21 +129,27 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
   });
   after(() => server.stop());
 
-  test('the golden schema of version 6 opens whole, and a new schema is like it', async (t) => {
-    const site = new Site(t);
-    await server.script(goldenDump());
-    const store = await site.open({ takeOver: true }, { schema: 'golden' });
-    assert.equal((await server.query('TABLE golden.schema_versions')).length, SCHEMA_VERSION);
-    const orders = await store.stream('orders');
-    assert.deepEqual([await texts(orders.read()), orders.config.metadata], [['a', 'b'], { team: 'billing' }]);
-    assert.deepEqual([orders.config.compression, (await store.stream('new')).config.compression], ['lz4', 'zstd']);
-    assert.deepEqual([await orders.queryOffset('mail'), await orders.publisher('till').lastPublishingId()], [1, 7]);
-    assert.deepEqual(await texts((await store.feed('all')).read()), ['a', 'b']);
-    await useAll(store);
-    const fresh = new Site(t);
-    await fresh.open();
-    assert.deepEqual(await fresh.layout(), layoutIn(goldenDump()));
-  });
+  for (const version of [6, SCHEMA_VERSION]) {
+    test(`the golden schema of version ${version} opens whole, and has the tables of a new schema`, async (t) => {
+      const site = new Site(t);
+      await server.script(`DROP SCHEMA IF EXISTS golden CASCADE; ${goldenDump(version)}`);
+      const isOld = version < SCHEMA_VERSION;
+      const details = { schema: 'golden', version, needed: SCHEMA_VERSION };
+      if (isOld) await assert.rejects(site.open({}, { schema: 'golden', migrate: false }), { ...REFUSED, details });
+      const store = await site.open({ takeOver: true }, { schema: 'golden', migrate: isOld });
+      assert.equal((await server.query('TABLE golden.schema_versions')).length, SCHEMA_VERSION);
+      const orders = await store.stream('orders');
+      assert.deepEqual([await texts(orders.read()), orders.config.metadata], [['a', 'b'], { team: 'billing' }]);
+      const compressions = [orders.config.compression, (await store.stream('new')).config.compression];
+      assert.deepEqual(compressions, [isOld ? 'lz4' : 'zstd', 'zstd']);
+      assert.deepEqual([await orders.queryOffset('mail'), await orders.publisher('till').lastPublishingId()], [1, 7]);
+      assert.deepEqual(await texts((await store.feed('all')).read()), ['a', 'b']);
+      await useAll(store);
+      const fresh = new Site(t);
+      await fresh.open();
+      assert.deepEqual(await fresh.layout(), layoutIn(goldenDump(version)));
+    });
+  }
 
   for (const version of OLD_VERSIONS) {
     test(`version ${version} keeps everything and ends like a new schema, whatever was added to it`, async (t) => {
@@ -161,7 +167,9 @@ describe('the upgrade of a PostgreSQL schema', { skip: 'missing' in programs && 
         await store.close();
       }
     });
+  }
 
+  for (const version of [...OLD_VERSIONS, 6] as const) {
     test(`a dump of version ${version} is restored in place of the upgraded schema, or over it`, async (t) => {
       const site = new Site(t);
       const contents = await site.fill(version, version === 4 ? [] : ALL);
