@@ -2,6 +2,7 @@
 import { asyncAppendOnlyLog } from './adapters/async-append-only-log.ts';
 import { betterSqlite3 } from './adapters/better-sqlite3.ts';
 import { baseline } from './adapters/baseline.ts';
+import { duckDb } from './adapters/duckdb.ts';
 import { lmdb } from './adapters/lmdb.ts';
 import { millrace, millraceIn, millraceMany } from './adapters/millrace.ts';
 import { nodeSqlite } from './adapters/node-sqlite.ts';
@@ -20,6 +21,7 @@ export function allPeers(against: string | undefined): Peer[] {
     lmdb,
     betterSqlite3,
     nodeSqlite,
+    duckDb,
     asyncAppendOnlyLog,
     redis,
   ];

@@ -3,6 +3,7 @@ import { MIB } from '../../src/limits/limits.ts';
 import { figureLabel, formatRatio, formatValue } from '../format.ts';
 import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
 import type { Figure, Unit } from '../workload.ts';
+import { QUERY } from './logs/workloads.ts';
 import { type PairedRatio, pairedRatio } from './pairs.ts';
 import { AGAINST } from './peer.ts';
 import type { PeerResults, PeerRow } from './results.ts';
@@ -19,6 +20,8 @@ interface Budget {
   readonly absolute?: boolean;
   readonly bound: 'at least' | 'at most';
   readonly limit: number;
+  /** The ratio that is hoped for. It decides nothing. */
+  readonly goal?: number;
 }
 
 export interface JudgedBudget extends Budget {
@@ -66,6 +69,11 @@ const TARGETS: readonly Budget[] = [
   { workload: 'telemetry-rollups', figure: 'CPU time', bound: 'at most', limit: 0.7 },
   { workload: 'telemetry-rollups', figure: 'peak memory', absolute: true, bound: 'at most', limit: 220 * MIB },
   { workload: 'telemetry-single', figure: 'CPU time', bound: 'at most', limit: 1 },
+  ...[
+    { figure: QUERY.request, limit: 0.5, goal: 0.2 },
+    { figure: 'ingest', limit: 1, goal: 0.5 },
+    ...[QUERY.newest, QUERY.hour, QUERY.word].map((figure) => ({ figure, limit: 1 })),
+  ].map((target): Budget => ({ ...target, workload: 'logs', rival: 'DuckDB', bound: 'at most' })),
   { workload: 'gateway', figure: 'rate', bound: 'at least', limit: 8 },
   { workload: 'topic', figure: 'rate', bound: 'at least', limit: 3 },
   { workload: 'trickle', figure: CPU_TIME, rival: 'better-sqlite3', bound: 'at most', limit: 0.4 },
@@ -141,11 +149,11 @@ export function isOwn(peer: string): boolean {
 export const BUDGET_HEADING: readonly string[] = ['target', 'verdict', 'millrace', 'compared with', 'ratio'];
 
 export function budgetCells(budget: JudgedBudget): string[] {
-  const { workload, figure, rival = 'the best', bound, limit, unit, millrace, best, verdict } = budget;
+  const { workload, figure, rival = 'the best', bound, limit, goal, unit, millrace, best, verdict } = budget;
   const sign = bound === 'at least' ? '>=' : '<=';
-  const goal = budget.absolute === true ? formatValue(limit, unit) : `${limit} x ${budget.rivalFigure ?? rival}`;
+  const target = budget.absolute === true ? formatValue(limit, unit) : `${limit} x ${budget.rivalFigure ?? rival}`;
   return [
-    `${workload} ${figureLabel(figure)} ${sign} ${goal}`,
+    `${workload} ${figureLabel(figure)} ${sign} ${target}${goal === undefined ? '' : `, goal ${goal}`}`,
     verdict,
     millrace === undefined ? '-' : formatValue(millrace, unit),
     best === undefined ? '-' : `${best.peer} ${formatValue(best.value, unit)}`,

@@ -12,6 +12,7 @@ import { measureHttp } from './http/measure.ts';
 import { Producer } from './ingest.ts';
 import type { PeerJob } from './job.ts';
 import { ADDED_MEMORY, growLiveHeap } from './live-heap.ts';
+import { loadLogs, queryLogs } from './logs/measure.ts';
 import { messagePool } from './messages.ts';
 import { OpenLoop } from './open-loop.ts';
 import type { Peer, PeerLog, PeerOptions, PeerWriter } from './peer.ts';
@@ -41,6 +42,8 @@ const STEPS: Record<PeerJob['step'], Step> = {
   'short reads': shortReads,
   'at rest': (peer, job) => measureAtRest(peer, poolFor(job), job),
   telemetry: (peer, job) => measureTelemetry(peer.telemetry!, job),
+  'load logs': (peer, job) => loadLogs(peer.logs!, job),
+  logs: (peer, job) => queryLogs(peer.logs!, job),
   inbox: http('inbox'),
   accounts: http('accounts'),
   orders: http('orders'),

@@ -29,7 +29,7 @@ export function conclusion(results: PeerResults): string[] {
 }
 
 function diskSentences({ workloads }: PeerResults): string[] {
-  const rows = workloads.flatMap(({ rows }) => rows).filter(({ samples }) => 'bytes at rest' in samples);
+  const rows = workloads.flatMap(({ rows }) => rows).filter(({ samples }) => 'gzip file' in samples);
   const own = rows.find(({ peer }) => peer === JUDGED);
   if (own === undefined) return [];
   const size = (figure: string, { samples } = own): string => formatRough(samples[figure]![0]!, 'bytes');

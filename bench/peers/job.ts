@@ -16,6 +16,7 @@ export type PeerWorkloadKind =
   | 'short reads'
   | 'at rest'
   | 'telemetry'
+  | 'logs'
   | ServiceName;
 
 export interface TelemetryLoad {
@@ -50,7 +51,7 @@ export interface PeerWorkload {
 
 export interface PeerJob {
   readonly peer: string;
-  readonly step: PeerWorkloadKind | 'load' | 'load and die';
+  readonly step: PeerWorkloadKind | 'load' | 'load and die' | 'load logs';
   readonly dir: string;
   readonly against: string | undefined;
   readonly corpus: Corpus;

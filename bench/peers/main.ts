@@ -11,12 +11,14 @@ import { writePool } from './corpora.ts';
 import { workloadAbsence } from './http/workloads.ts';
 import type { PeerWorkload } from './job.ts';
 import { ADDED_MEMORY } from './live-heap.ts';
+import { writeLogs, writeOwnLogs } from './logs/input.ts';
+import { LOGS } from './logs/workloads.ts';
 import { PEER_FLAGS, type PeerBenchOptions, PUBLISHED_ROUNDS } from './options.ts';
 import { peerResultsText } from './output.ts';
 import { ownWorkloads } from './own-workloads.ts';
 import { ensurePackages, installedVersion } from './packages.ts';
 import { AGAINST, type Peer } from './peer.ts';
-import { readRecordFile } from './record-file.ts';
+import { LOOKED_UP_MAX, readRecordFile } from './record-file.ts';
 import { buildRelease, LAST_RELEASE } from './release.ts';
 import {
   type AbsentPeer,
@@ -29,7 +31,7 @@ import {
 } from './results.ts';
 import { runRounds } from './rounds.ts';
 import { absenceOf, programVersion } from './servers/program.ts';
-import { ingestSeconds, lengthText, takesPart, workloadsFor } from './workloads.ts';
+import { ingestSeconds, lengthText, recordsFor, takesPart, workloadsFor } from './workloads.ts';
 
 export const command: Command = benchmark({
   about: `Compares millrace with other storage engines and a raw-disk baseline, using the same records, in-flight
@@ -38,13 +40,19 @@ for npm run bench -- report. Relative paths start at the checkout, except that o
 are.`,
   flags: PEER_FLAGS,
   async run(options, run) {
-    const { records, judged, publish, rounds } = options;
+    const { records, field, judged, publish, rounds } = options;
     if (publish && rounds < PUBLISHED_ROUNDS)
       throw new UsageError(`--publish needs ${PUBLISHED_ROUNDS} rounds or more`);
-    const file = records === undefined ? undefined : await readRecordFile(records, say);
+    if (field !== undefined && records === undefined) throw new UsageError('--field needs --records');
+    if (field === undefined && records !== undefined && options.only.includes(LOGS.name))
+      throw new UsageError('with --records, --only logs needs --field: the field to look up');
+    const keptMax = field === undefined ? undefined : LOOKED_UP_MAX;
+    const file = records === undefined ? undefined : await readRecordFile(records, say, keptMax);
     const pool = join(run.dir, 'records');
     if (file !== undefined) writePool(pool, file.records);
-    const wanted = workloadsFor(options, file && ownWorkloads(pool, file.meanBytes));
+    const wanted = workloadsFor(options, file && ownWorkloads(pool, file.meanBytes, field));
+    if (wanted.includes(LOGS)) writeLogs(run.dir, recordsFor(LOGS, options));
+    else if (wanted.some(({ kind }) => kind === 'logs')) writeOwnLogs(run.dir, file!.kept.splice(0), field!);
     let { against } = options;
     if (judged && !publish) against ??= buildRelease(CHECKOUT, LAST_RELEASE, dirname(run.dir), say);
     const results = { ...(await comparePeers({ ...options, against }, wanted, run)), records: file?.summary };
@@ -77,7 +85,7 @@ async function comparePeers(
   if (asked.some(({ packages }) => packages.length > 0)) ensurePackages();
   const absent = [
     ...wanted.map((workload) => ({ name: workload.name, reason: workloadAbsence(workload) })),
-    ...asked.map(({ name, program }) => ({ name, reason: absenceOf(program) })),
+    ...asked.map(({ name, program, absence }) => ({ name, reason: absence?.() ?? absenceOf(program) })),
   ].filter((item): item is AbsentPeer => item.reason !== undefined);
   for (const { name, reason } of absent) say(`skipping ${name}: ${reason}`);
   if (options.publish && absent.length > 0) throw new Error('--publish needs every workload and engine');
@@ -107,13 +115,13 @@ async function comparePeers(
 }
 
 function describe(
-  { name, packages, program, guarantee, durable }: Peer,
+  { name, packages, program, version, guarantee, durable }: Peer,
   { against }: PeerBenchOptions,
 ): PeerDescription {
   const versions = [
     ...packages.map((used) => `${used} ${installedVersion(used) ?? 'of an unknown version'}`),
     ...(program === undefined ? [] : [programVersion(program)]),
-    ...(name === 'node:sqlite' ? [`SQLite ${process.versions['sqlite']!} of Node ${process.versions.node}`] : []),
+    ...(version === undefined ? [] : [version()]),
     ...(name.startsWith('millrace') ? [millraceVersion(name === AGAINST ? against : undefined)] : []),
   ];
   return { name, versions: versions.join(', '), guarantee, durable };

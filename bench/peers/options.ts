@@ -11,6 +11,7 @@ import {
   nonNegative,
   positive,
   size,
+  text,
   toggle,
 } from '../options.ts';
 
@@ -18,15 +19,15 @@ export type PeerBenchOptions = CommonOptions &
   Record<'judged' | 'publish', boolean> &
   Record<'rounds' | 'repeats' | 'minutes' | 'capSeconds' | 'settleMinutes' | 'ballastBytes', number> &
   Record<'peerRounds' | 'seconds' | 'heapBytes', number | undefined> &
-  Record<'records' | 'against', string | undefined> &
+  Record<'records' | 'field' | 'against', string | undefined> &
   Record<'only' | 'skip' | 'peers', string[]>;
 
 export const PUBLISHED_ROUNDS = 3;
 
 /** npm runs a script in the checkout, wherever the command was typed. */
-const typedPath = kind('file', 'the name of a file', (text) => {
-  if (text === '') return undefined;
-  return text === '-' ? text : resolve(process.env['INIT_CWD'] ?? '', text);
+const typedPath = kind('file', 'the name of a file', (given) => {
+  if (given === '') return undefined;
+  return given === '-' ? given : resolve(process.env['INIT_CWD'] ?? '', given);
 });
 
 export const PEER_FLAGS: FlagsOf<Omit<PeerBenchOptions, keyof CommonOptions>> = {
@@ -38,8 +39,14 @@ export const PEER_FLAGS: FlagsOf<Omit<PeerBenchOptions, keyof CommonOptions>> = 
     implies: { repeats: 0, ballastBytes: 0 },
     excludes: ['judged', 'publish', 'capSeconds', 'settleMinutes'],
   },
+  field: text(
+    'path',
+    'with --records, also look up values of this field, such as user.id, beside SQLite and DuckDB; ' +
+      'it must hold strings or integers',
+  ),
   rounds: count(
-    'rounds; without --publish, the trickle, at-rest and engines that acknowledge before syncing run only one',
+    'rounds; without --publish, the trickle, at-rest, SQLite in logs and engines that acknowledge before syncing ' +
+      'run only one',
     PUBLISHED_ROUNDS,
     1,
   ),
@@ -51,12 +58,12 @@ export const PEER_FLAGS: FlagsOf<Omit<PeerBenchOptions, keyof CommonOptions>> = 
   ),
   capSeconds: positive(
     'judged runs last at least 5 s and 1 GB or 5 million records; stop other engines after this many seconds, ' +
-      'except behind HTTP, in jobs and in the trickle',
+      'except behind HTTP, in jobs, in logs and in the trickle',
     10,
   ),
   seconds: positive(
     'time limit for every ingest, judged or not (default 1, quick 0.15, for those not judged); ' +
-      'loading data for reads takes up to four times as long; the trickle and jobs are not affected; ' +
+      'loading data for reads takes up to four times as long; the trickle, jobs and logs are not affected; ' +
       'also the length of HTTP runs (default 21 or 81, quick 1)',
   ),
   minutes: positive(

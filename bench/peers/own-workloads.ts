@@ -1,6 +1,7 @@
 /** The short set of workloads that `--records` runs. */
 import { MIB } from '../../src/limits/limits.ts';
 import type { PeerWorkload } from './job.ts';
+import { ownLookup } from './logs/workloads.ts';
 import { AT_REST, FOLLOW_FIGURES, INGEST_FIGURES, JOB_FIGURES, READ_FIGURES } from './workloads.ts';
 
 const WINDOW = 4_096;
@@ -10,7 +11,7 @@ const FOLLOWED_STREAMS = 16;
 const FOLLOW_WINDOW = 64;
 
 /** `recordBytes` is the mean size of the records in the file `pool`. Large records have fewer in flight. */
-export function ownWorkloads(pool: string, recordBytes: number): PeerWorkload[] {
+export function ownWorkloads(pool: string, recordBytes: number, field?: string): PeerWorkload[] {
   const of = (name: string, most: number, streams: number, where: string): PeerWorkload => {
     const window = Math.max(1, Math.min(most, Math.floor(WINDOW_BYTES / recordBytes)));
     const what = `your records, ${window.toLocaleString('en-US')} in flight, ${where}`;
@@ -55,5 +56,6 @@ export function ownWorkloads(pool: string, recordBytes: number): PeerWorkload[] 
       kind: AT_REST.kind,
       figures: AT_REST.figures,
     },
+    ...(field === undefined ? [] : [ownLookup(field)]),
   ];
 }

@@ -13,6 +13,9 @@ export interface Peer {
   readonly packages: readonly string[];
   /** The server that it needs, which has to be on the machine; none for an engine in the process. */
   readonly program?: ServerProgram;
+  /** For an engine that is installed in another way: why it cannot take part, with the remedy, or else its version. */
+  readonly absence?: () => string | undefined;
+  readonly version?: () => string;
   /** What holds for a record when its append is acknowledged here. */
   readonly guarantee: string;
   /** Whether an acknowledged record outlives a power loss. */
@@ -36,6 +39,8 @@ export interface Peer {
   readonly preallocate?: (dir: string) => Promise<void>;
   /** What stores the readings of the telemetry service: `ServerJob.engine`. Without it, the engine takes no part. */
   readonly telemetry?: string | undefined;
+  /** What stores the lines of the log service, as `openEngine` names it. Without it, the engine takes no part. */
+  readonly logs?: string | undefined;
   /** Only a build of millrace has it. */
   readonly openStore?: (dir: string) => Promise<Store>;
 }

@@ -21,7 +21,14 @@ import { jobFor, PACED_BY, roundsFor, takesPart } from './workloads.ts';
 
 const ENTRY = 'peers/child.js';
 const TIMEOUT = 3 * 60_000;
-const TRICKLE_TIMEOUT = 20 * 60_000;
+/** The trickle and the logs have no time limit of their own. */
+const LONG_TIMEOUT = 20 * 60_000;
+/** The step that prepares the data for a kind of workload, in a process of its own. */
+const LOADS: Partial<Record<PeerWorkload['kind'], PeerJob['step']>> = {
+  read: 'load',
+  reopen: 'load and die',
+  logs: 'load logs',
+};
 
 /** The samples of a peer in a workload, as they come in. */
 export interface GrowingRow extends PeerRow {
@@ -161,12 +168,13 @@ function runOnce({ workload, peer, rate }: Run, { options, dir }: Context): Prom
   return inScratch(dir, async (own) => {
     const job = { ...jobFor(peer, workload, own, options), rate };
     const step = (name: PeerJob['step'], { records = job.records }: Values = {}): Promise<Values> => {
-      const timeout = name === 'trickle' ? TRICKLE_TIMEOUT : TIMEOUT;
+      const timeout = name === 'trickle' || name === 'load logs' ? LONG_TIMEOUT : TIMEOUT;
       const child = { timeout, dies: name === 'load and die', env, sourceMaps: false };
       return runChild(ENTRY, { ...job, records, step: name } satisfies PeerJob, child);
     };
-    if (kind !== 'read' && kind !== 'reopen') return step(kind);
-    const loaded = await step(kind === 'read' ? 'load' : 'load and die');
+    const load = LOADS[kind];
+    if (load === undefined) return step(kind);
+    const loaded = await step(load);
     return { ...(await step(kind, loaded)), ...loaded };
   });
 }

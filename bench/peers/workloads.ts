@@ -2,11 +2,13 @@
 import { KIB, MIB } from '../../src/limits/limits.ts';
 import { chosen } from '../options.ts';
 import type { Figure } from '../workload.ts';
+import { duckDb } from './adapters/duckdb.ts';
 import { noStorage } from './adapters/no-storage.ts';
 import { isOwn } from './budgets.ts';
 import { REAL_RECORD_BYTES } from './corpora.ts';
 import { ACCOUNTS_SECONDS, HTTP_SECONDS, HTTP_WORKLOADS } from './http/workloads.ts';
 import type { PeerJob, PeerWorkload } from './job.ts';
+import { LOGS } from './logs/workloads.ts';
 import type { PeerBenchOptions } from './options.ts';
 import { AGAINST, type Peer } from './peer.ts';
 import type { RunLength } from './run-length.ts';
@@ -102,6 +104,7 @@ export const JUDGED_WORKLOADS: ReadonlyMap<string, readonly string[]> = new Map(
   ['http-accounts-128', RIVALS],
   ['http-orders-128', RIVALS],
   ...TELEMETRY_WORKLOADS.map(({ name }): [string, string[]] => [name, ['node:sqlite']]),
+  [LOGS.name, ['node:sqlite', duckDb.name]],
   ['gateway', RIVALS],
   ['topic', RIVALS],
   ['trickle', ['better-sqlite3']],
@@ -158,6 +161,7 @@ export const AT_REST: PeerWorkload = {
 export const PEER_WORKLOADS: readonly PeerWorkload[] = [
   ...HTTP_WORKLOADS,
   ...TELEMETRY_WORKLOADS,
+  LOGS,
   ...SERVICE_WORKLOADS,
   ...TEXTS.map(({ how, ...text }): PeerWorkload => ({
     ...WIDE_INGEST,
@@ -279,6 +283,8 @@ export function takesPart(peer: Peer, workload: PeerWorkload, options: PeerBench
   if (peer === noStorage) return HTTP_WORKLOADS.includes(workload) && workload.syncDelay === undefined;
   if (HTTP_WORKLOADS.includes(workload)) return peer.openService !== undefined;
   if (kind === 'telemetry') return peer.telemetry !== undefined;
+  if (kind === 'logs') return peer.logs !== undefined;
+  if (peer === duckDb) return false;
   if (SERVICE_WORKLOADS.includes(workload) && peer.openService === undefined) return false;
   if (kind === 'short reads' && peer.openStore === undefined) return false;
   if (shape !== undefined && peer.openText === undefined) return false;
@@ -298,7 +304,7 @@ export function jobFor(
   dir: string,
   options: PeerBenchOptions,
 ): Omit<PeerJob, 'step'> {
-  const { corpus = 'json', recordBytes, window, streams, conditional = false, bytes } = workload;
+  const { corpus = 'json', recordBytes, window, streams, conditional = false } = workload;
   const share = options.quick ? QUICK_SHARE : 1;
   return {
     peer: peer.name,
@@ -312,12 +318,16 @@ export function jobFor(
     streams,
     conditional,
     telemetry: workload.telemetry,
-    records: Math.max(1, Math.floor((bytes * share) / recordBytes)),
+    records: recordsFor(workload, options),
     seconds: secondsFor(peer, workload, options),
     timed: judgedLength(peer, workload, options),
     reads: Math.ceil(Math.min(READS, READ_BYTES / recordBytes) * share),
     heapBytes: options.heapBytes,
   };
+}
+
+export function recordsFor({ bytes, recordBytes }: PeerWorkload, { quick }: PeerBenchOptions): number {
+  return Math.max(1, Math.floor((bytes * (quick ? QUICK_SHARE : 1)) / recordBytes));
 }
 
 function secondsFor(peer: Peer, workload: PeerWorkload, options: PeerBenchOptions): number {
@@ -335,13 +345,17 @@ function secondsFor(peer: Peer, workload: PeerWorkload, options: PeerBenchOption
   );
 }
 
-/** An engine that acknowledges early is beside the comparison, not in it. One trickle takes minutes. */
+/**
+ * An engine that acknowledges early is beside the comparison, not in it. One trickle takes minutes. SQLite takes the
+ * longest to store the logs, and none of their targets depends on it.
+ */
 export function roundsFor(
   peer: Peer,
-  { kind }: PeerWorkload,
+  workload: PeerWorkload,
   { rounds, peerRounds, publish }: PeerBenchOptions,
 ): number {
-  if (!publish && (!peer.durable || kind === 'trickle' || kind === 'at rest')) return 1;
+  const isSlow = workload.kind === 'trickle' || (workload === LOGS && peer.name === 'node:sqlite');
+  if (!publish && (!peer.durable || isSlow || workload.kind === 'at rest')) return 1;
   return isOwn(peer.name) ? rounds : Math.min(rounds, peerRounds ?? rounds);
 }
 
@@ -381,7 +395,7 @@ export function lengthText(options: PeerBenchOptions): string {
   return (
     `Judged ingests and scans last at least ${seconds} s and, with over ${FEW} in flight, ${bytes / 1e9} GB or ` +
     `${records / 1e6} million records. Jobs and services do a fixed number of operations. ` +
-    `Other engines stop at ${options.capSeconds} s, except in jobs, telemetry and the trickle. ` +
+    `Other engines stop at ${options.capSeconds} s, except in jobs, telemetry, logs and the trickle. ` +
     `Other ingests last ${limit}. ` +
     `HTTP runs last ${HTTP_SECONDS} s, and those of millrace for accounts ${ACCOUNTS_SECONDS} s.`
   );

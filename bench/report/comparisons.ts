@@ -1,6 +1,7 @@
 /** Each figure of millrace beside that of the best durable peer. */
 import { formatRough } from '../format.ts';
 import { isOwn, JUDGED } from '../peers/budgets.ts';
+import { QUERY } from '../peers/logs/workloads.ts';
 import type { PeerResults } from '../peers/results.ts';
 import { ratioSpread, type Spread, spreadOf } from '../statistics.ts';
 import type { Figure } from '../workload.ts';
@@ -28,6 +29,7 @@ export const READS: Measures = {
   'Scan rate': ['scan'],
   'Get p50': ['get p50'],
   'Get p99': ['get p99'],
+  'Lookup CPU time': [QUERY.request, QUERY.own],
   Reopening: ['time'],
 };
 

@@ -37,7 +37,7 @@ export function findIn(files: readonly StoredFile[], pattern: RegExp): Found {
   return new Map(files.flatMap(({ path, text }) => (text.match(pattern) ?? []).map((match) => [match, path] as const)));
 }
 
-function unpack(path: string, content: Buffer): StoredFile {
+export function unpack(path: string, content: Buffer): StoredFile {
   const chunks: Stored[] = [];
   let text = '';
   let copied = 0;

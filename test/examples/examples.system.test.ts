@@ -4,19 +4,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { ROOT } from '../docs/snippets.ts';
 import { run } from '../support/child-processes.ts';
-import { collect, StoreFolder, texts } from '../support/test-store.ts';
+import { collect, StoreFolder } from '../support/test-store.ts';
 
 function node(program: string, ...args: string[]): Promise<string> {
   return run(process.execPath, [join(ROOT, program), ...args]);
-}
-
-async function loggedIn(folder: StoreFolder): Promise<(string | undefined)[]> {
-  return texts((await (await folder.open({ readOnly: true })).stream('logs')).read());
-}
-
-function assertRequests(lines: readonly (string | undefined)[], count: number): void {
-  const requests = lines.map((line = '') => (JSON.parse(line) as { request: number }).request);
-  assert.deepEqual(requests, [...Array(count).keys()]);
 }
 
 test('the aggregate never overdraws its account, and a second run goes on from the snapshot', async (t) => {
@@ -61,25 +52,3 @@ test('the aggregate goes on after a trim up to its snapshot, and reports a histo
     await assert.rejects(program(), /the balance is unknown/);
   }
 });
-
-test('the pino program stores every line', async (t) => {
-  const folder = new StoreFolder(t);
-  await node('examples/pino/app.js', folder.dir);
-  assertRequests(await loggedIn(folder), 1_000);
-});
-
-for (const [ending, code] of [
-  ['return', 0],
-  ['exit', 3],
-  ['throw', 1],
-] as const) {
-  test(`the pino transport loses no line of a program that ends by ${ending}`, async (t) => {
-    const folder = new StoreFolder(t);
-    const transport = join(ROOT, 'examples/pino/transport.js');
-    const ended = node('test/examples/logging-program.ts', transport, folder.dir, ending);
-    await (code === 0 ? ended : assert.rejects(ended, { code }));
-    const lines = await loggedIn(folder);
-    assertRequests(lines.slice(0, -3), 20_000);
-    assert.equal((JSON.parse(lines.slice(-3).join('')) as { msg: string }).msg.length, 2_500_000);
-  });
-}

@@ -1,16 +1,11 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { test, type TestContext } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { SeededRandom } from '../../src/base/random.ts';
 import { open, restore } from '../../src/index.ts';
-import { ROOT } from '../docs/snippets.ts';
-import { atEnd } from '../support/at-end.ts';
 import { until } from '../support/child-processes.ts';
 import { StoreFolder } from '../support/test-store.ts';
+import { type Service, startExample } from './service.ts';
 
 const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;
@@ -23,29 +18,7 @@ interface Reading {
   readonly door: string;
 }
 
-interface Service {
-  ask(path: string, body?: string): Promise<{ status: number; lines: unknown[] }>;
-  end(signal: NodeJS.Signals): Promise<unknown[]>;
-}
-
-async function startService(t: TestContext, dir: string): Promise<Service> {
-  const child = spawn(process.execPath, [join(ROOT, 'examples/telemetry/main.js'), dir, '0']);
-  const ended = once(child, 'close');
-  const errors = text(child.stderr);
-  const end = async (signal: NodeJS.Signals) => {
-    child.kill(signal);
-    return [await ended, await errors] as unknown[];
-  };
-  atEnd(t, () => end('SIGKILL'));
-  const greeting = String(await Promise.race([once(child.stdout, 'data'), errors]));
-  const url = /^listening on (\S+)/.exec(greeting)?.[1] ?? assert.fail(greeting);
-  const ask = async (path: string, body?: string) => {
-    const response = await fetch(url + path, body === undefined ? {} : { method: 'POST', body });
-    const lines = (await response.text()).split('\n').slice(0, -1);
-    return { status: response.status, lines: lines.map((line) => JSON.parse(line) as unknown) };
-  };
-  return { ask, end };
-}
+const startService = (t: TestContext, dir: string): Promise<Service> => startExample(t, 'telemetry', dir);
 
 /** Some readings are late, so that a minute is in several commits. */
 function readingsOf(random: SeededRandom): Reading[] {

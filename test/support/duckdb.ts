@@ -21,16 +21,31 @@ export function whyNoDuckDb(): string | undefined {
   return existsSync(PACKAGE) ? undefined : 'DuckDB is not installed: run scripts/install-services';
 }
 
-/** The rows of a query of files in `dir`. 64-bit integers are strings. */
-export async function queryDuckDb(dir: string, sql: string, database = ':memory:'): Promise<unknown[][]> {
+export function duckDbVersion(): string {
+  return (createRequire(import.meta.url)(`${PACKAGE}/package.json`) as { version: string }).version;
+}
+
+export interface DuckDb extends Disposable {
+  /** The rows of the last statement. 64-bit integers are strings. */
+  query(sql: string): Promise<unknown[][]>;
+}
+
+export async function connectDuckDb(database = ':memory:'): Promise<DuckDb> {
   const { DuckDBInstance } = createRequire(import.meta.url)(PACKAGE) as Api;
   const instance = await DuckDBInstance.create(database, OFFLINE);
   const connection = await instance.connect();
-  try {
-    await connection.runAndReadAll(`SET file_search_path = '${dir}'; SET TimeZone = 'UTC'`);
-    return (await connection.runAndReadAll(sql)).getRowsJson();
-  } finally {
-    connection.closeSync();
-    instance.closeSync();
-  }
+  return {
+    query: async (sql) => (await connection.runAndReadAll(sql)).getRowsJson(),
+    [Symbol.dispose]() {
+      connection.closeSync();
+      instance.closeSync();
+    },
+  };
+}
+
+/** The rows of a query of files in `dir`. */
+export async function queryDuckDb(dir: string, sql: string, database?: string): Promise<unknown[][]> {
+  using duckDb = await connectDuckDb(database);
+  await duckDb.query(`SET file_search_path = '${dir}'; SET TimeZone = 'UTC'`);
+  return await duckDb.query(sql);
 }

@@ -67,11 +67,14 @@ function buildIn(checkout: string, append: Append): Pick<Peer, 'load' | 'open'> 
   return { load: () => load(checkout), open: (options) => openStore(checkout, options, append) };
 }
 
-function servicesIn(checkout: string): Pick<Peer, 'openStore' | 'openService' | 'preallocate' | 'telemetry'> {
+function servicesIn(checkout: string): Pick<Peer, 'openStore' | 'openService' | 'preallocate' | 'telemetry' | 'logs'> {
   const open = async (dir: string): Promise<Millrace.Store> => (await load(checkout)).open({ dir });
+  const ifItHas = (example: string): string | undefined =>
+    existsSync(join(checkout, 'examples', example)) ? checkout : undefined;
   return {
     openStore: open,
-    telemetry: existsSync(join(checkout, 'examples', 'telemetry')) ? checkout : undefined,
+    telemetry: ifItHas('telemetry'),
+    logs: ifItHas('logs'),
     openService: async (dir) => millraceService(await open(dir)),
     preallocate: async (dir) => (await (await load(checkout)).open({ dir, wal: { preallocate: true } })).close(),
   };
@@ -109,7 +112,7 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
         for (let index = 0; index < batch.length; index += 1) visit(batch.record(index).value!);
       }
     },
-    reservedBytes: () => walBytes(options) + statSync(join(options.dir, 'RESERVE')).size,
+    reservedBytes: () => reservedBytes(options.dir),
     compact: () => store.flush().then(() => store.compact({ force: true })),
     follow: (visit) => {
       setMaxListeners(0, closing.signal);
@@ -123,7 +126,12 @@ async function openStore(checkout: string, options: PeerOptions, append: Append)
   };
 }
 
-function walBytes({ dir }: PeerOptions): number {
+/** The disk space of a store that holds no record at rest. */
+export function reservedBytes(dir: string): number {
+  return walBytes({ dir }) + statSync(join(dir, 'RESERVE')).size;
+}
+
+function walBytes({ dir }: Pick<PeerOptions, 'dir'>): number {
   return diskBytes(join(dir, 'wal'));
 }
 

@@ -11,6 +11,8 @@ export const nodeSqlite: Peer = {
   reads: true,
   conditions: true,
   telemetry: 'node:sqlite',
+  logs: 'node:sqlite',
+  version: () => `SQLite ${process.versions['sqlite']!} of Node ${process.versions.node}`,
   open: async (options) => {
     const { DatabaseSync } = await import('node:sqlite');
     // Its rows have no types.

@@ -132,7 +132,7 @@ suite('budgets beside other engines', () => {
       { workloads: PEER_WORKLOADS.map(({ name, what, figures }) => ({ name, what, figures, rows: [] })) },
     );
     const judged = judgeBudgets(everything);
-    assert.equal(judged.length, 106);
+    assert.equal(judged.length, 116);
     for (const budget of judged) assert.equal(budgetCells(budget)[1], 'not measured');
     for (const { workload, rival } of judged) {
       const peers = JUDGED_WORKLOADS.get(workload)!;
