@@ -7,7 +7,7 @@ import { type TimeInput, timestampOf } from '../units/values.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
 import { type IdBound, publishedBounds, publishedPosition } from './published-position.ts';
 import { RecordCursor } from './record-cursor.ts';
-import { type BatchMemory, type RecordFields, RecordIndex, takeRows } from './record-index.ts';
+import { type BatchMemory, NO_RECORDS, type RecordFields, RecordIndex, takeRows } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
 import {
   headerCount,
@@ -105,7 +105,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
   /** @internal No records: it only moves a cursor. */
   static empty(nextOffset: number): RecordBatch {
-    return RecordBatch.decode(new Uint8Array(0), { name: '', baseOffset: 0 }, nextOffset, nextOffset);
+    return new RecordBatch(NO_RECORDS, 0, 0, nextOffset);
   }
 
   /** Offset of record 0, with `reverse` the highest; `nextOffset` when the batch is empty. */

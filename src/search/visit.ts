@@ -7,6 +7,7 @@
  */
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { KIB, MIB } from '../limits/limits.ts';
+import { BloomJudge } from '../read/bloom-judge.ts';
 import type { ChunkIndex } from '../read/plan.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import type { BatchMemory } from '../record/record-index.ts';
@@ -46,9 +47,9 @@ export async function visit(scope: Scope, stretch: Stretch, visitor: Visitor, me
   if (stretch.from >= stretch.to) return;
   const end = reverse ? stretch.from : stretch.to;
   const stop = chunks?.nextStop(visitor.firstBytes) ?? end;
-  // A filter by content may let the scan skip far beyond the stop at no cost. Any other scan is told where to stop, so
-  // that it fetches nothing in vain.
-  const reach = filter.isByContent ? end : stop;
+  // Bloom filters may let the scan skip far beyond the stop at no cost. Any other scan is told where to stop, so that
+  // it fetches nothing in vain.
+  const reach = chunks?.hasUsefulBlooms === true ? end : stop;
   // A scan reads one request ahead, so the requests are a small part of what the visit is to read.
   const share = Math.abs(stop - (reverse ? stretch.to : stretch.from)) / (run.nextOffset - run.firstOffset);
   const readBytes = REQUEST_BYTES_MIN * Math.ceil((share * run.byteLength) / 4 / REQUEST_BYTES_MIN);
@@ -107,6 +108,10 @@ class RunChunks {
     this.#run = run;
     this.#index = index;
     this.#delay = delayOf(index.reader.footer.findRunAt(run.byteOffset)?.lateness ?? 0);
+  }
+
+  get hasUsefulBlooms(): boolean {
+    return this.#index.hasBlooms && BloomJudge.of(this.#scope.filter) !== undefined;
   }
 
   /** Moves the stretch past the chunks that lie wholly before the filter's times or the search's position. */

@@ -16,6 +16,16 @@ import {
   STORE_ID_BYTES,
 } from './format.ts';
 
+// `INDEX_FIELD` begins like an `IndexedChunk`, so V8 deprecates its hidden class once a chunk's position is a double.
+// V8 then optimizes and deoptimizes every function that reads it, again and again. So it is read only here.
+const {
+  position: POSITION_AT,
+  blooms: BLOOMS_AT,
+  firstOffset: FIRST_OFFSET_AT,
+  latestTimestamp: LATEST_TIMESTAMP_AT,
+  checksum: CHECKSUM_AT,
+} = INDEX_FIELD;
+
 /** Where a chunk lies, from the index. */
 export interface IndexedChunk {
   readonly position: number;
@@ -103,18 +113,18 @@ export class SegmentFooter {
       bytes: end - position,
       firstOffset: this.chunkFirstOffset(index),
       latestTimestamp: this.chunkLatestTimestamp(index),
-      checksum: this.#view.getBigUint64(at + INDEX_FIELD.checksum, true),
+      checksum: this.#view.getBigUint64(at + CHECKSUM_AT, true),
     };
   }
 
   chunkPosition(index: number): number {
-    const at = this.#chunkAt(index) + INDEX_FIELD.position;
+    const at = this.#chunkAt(index) + POSITION_AT;
     return this.#view.getUint32(at, true) + this.#view.getUint8(at + 4) * 2 ** 32;
   }
 
   /** Returns the index of the Bloom chunk that holds the chunk's filter, if it has one. A Bloom chunk gives its own. */
   bloomChunkOf(index: number): number | undefined {
-    const count = this.#view.getUint32(this.#chunkAt(index) + INDEX_FIELD.blooms - 1, true) >>> 8;
+    const count = this.#view.getUint32(this.#chunkAt(index) + BLOOMS_AT - 1, true) >>> 8;
     return count === 0 ? undefined : index + count - 1;
   }
 
@@ -123,11 +133,11 @@ export class SegmentFooter {
   }
 
   chunkFirstOffset(index: number): number {
-    return readUint64(this.#view, this.#chunkAt(index) + INDEX_FIELD.firstOffset);
+    return readUint64(this.#view, this.#chunkAt(index) + FIRST_OFFSET_AT);
   }
 
   chunkLatestTimestamp(index: number): number {
-    return readInt64(this.#view, this.#chunkAt(index) + INDEX_FIELD.latestTimestamp);
+    return readInt64(this.#view, this.#chunkAt(index) + LATEST_TIMESTAMP_AT);
   }
 
   /** Index of the chunk of `run` that covers `offset`; `undefined` outside the run. */

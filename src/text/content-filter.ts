@@ -39,6 +39,7 @@ export class ContentFilter {
   }
 
   apply(batch: RecordBatch): RecordBatch {
+    if (batch.length === 0) return batch;
     const verdicts = (this.#kernel ??= new KernelFilter(this.#tests)).verdictsOf(batch);
     const matches: number[] = [];
     for (let index = 0; index < verdicts.length; index += 1) {
