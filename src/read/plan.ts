@@ -204,6 +204,8 @@ export class ChunkIndex {
   readonly first: number;
   readonly end: number;
   readonly reader: SegmentReader;
+  /** How much earlier than a record of an earlier chunk any record of the run can be. */
+  readonly delay: number;
   readonly #run: FoundRun;
   readonly #footer: SegmentFooter;
   readonly #entry: FooterRun;
@@ -217,6 +219,7 @@ export class ChunkIndex {
     this.first = entry.firstChunk;
     this.end = entry.firstChunk + entry.chunks;
     this.reader = reader;
+    this.delay = delayOf(entry.lateness);
     this.#run = run;
     this.#footer = reader.footer;
     this.#entry = entry;
@@ -322,7 +325,7 @@ export class ChunkIndex {
     if (!Number.isNaN(lastTimestamp)) return filter.needs({ firstTimestamp: known?.[2 * index] ?? NaN, lastTimestamp });
     const before = index === this.first ? -Infinity : footer.chunkLatestTimestamp(index - 1);
     return filter.needs({
-      firstTimestamp: Math.max(this.#entry.firstTimestamp, before - delayOf(this.#entry.lateness)),
+      firstTimestamp: Math.max(this.#entry.firstTimestamp, before - this.delay),
       lastTimestamp: footer.chunkLatestTimestamp(index),
     });
   }

@@ -222,8 +222,12 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The records of a forward batch with `since <= timestamp < until`. It covers the same offsets. */
   between(since: number, until: number): RecordBatch {
     const times = this.#index.fields.timestamps.subarray(this.#start, this.#start + this.length);
+    let index = 0;
+    while (index < times.length && (times[index] as number) >= since && (times[index] as number) < until) index += 1;
+    // Most batches lie wholly within the times, and need no list.
+    if (index === times.length) return this;
     const indexes: number[] = [];
-    for (let index = 0; index < times.length; index += 1) {
+    for (index = 0; index < times.length; index += 1) {
       if ((times[index] as number) >= since && (times[index] as number) < until) indexes.push(index);
     }
     return this.pick(indexes);
@@ -232,6 +236,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The records of a forward batch with these indexes, which ascend. It covers the same offsets. */
   pick(indexes: readonly number[]): RecordBatch {
     if (indexes.length === this.length) return this;
+    if (indexes.length === 0) return RecordBatch.empty(this.nextOffset);
     const { view, memory, start, fields: all, hasHeaders } = this.#index;
     // Other followers may share the index.
     const { fields, first } = takeRows(indexes.length, 0);

@@ -12,7 +12,6 @@ import type { ChunkIndex } from '../read/plan.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import type { BatchMemory } from '../record/record-index.ts';
 import { partition } from '../segment/footer.ts';
-import { delayOf } from '../segment/format.ts';
 import type { Scope } from './scope.ts';
 import { isUnflushed, type Stretch } from './stretch.ts';
 import { UNFLUSHED_BYTES } from './survey.ts';
@@ -100,14 +99,12 @@ class RunChunks {
   readonly #stretch: Stretch;
   readonly #run: FoundRun;
   readonly #index: ChunkIndex;
-  readonly #delay: number;
 
   constructor(scope: Scope, stretch: Stretch, run: FoundRun, index: ChunkIndex) {
     this.#scope = scope;
     this.#stretch = stretch;
     this.#run = run;
     this.#index = index;
-    this.#delay = delayOf(index.reader.footer.findRunAt(run.byteOffset)?.lateness ?? 0);
   }
 
   get hasUsefulBlooms(): boolean {
@@ -118,6 +115,7 @@ class RunChunks {
   skipPassed(): void {
     const scope = this.#scope;
     const { name } = this.#stretch.stream;
+    if (scope.isAhead(this.#stretch.timestamp, name, this.#stretch.offset)) return;
     const [first, end] = this.#covering();
     const boundary = partition(first, end, (chunk) =>
       scope.reverse
@@ -171,7 +169,7 @@ class RunChunks {
 
   /** No record of the run from this chunk on is earlier. */
   #earliestFrom(chunk: number): number {
-    const estimate = chunk === this.#index.first ? -Infinity : this.#latestUpTo(chunk - 1) - this.#delay;
+    const estimate = chunk === this.#index.first ? -Infinity : this.#latestUpTo(chunk - 1) - this.#index.delay;
     return Math.max(this.#run.firstTimestamp, estimate);
   }
 }
