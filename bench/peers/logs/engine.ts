@@ -14,6 +14,8 @@ export interface Layout {
 export type Query =
   /** The lines with this request id or this value of `field`, newest first. With `isNumber`, it may be a number too. */
   | { readonly kind: 'lookup'; readonly value: string; readonly isNumber: boolean }
+  /** The lines of a tenant's user, oldest first. */
+  | { readonly kind: 'user'; readonly tenant: string; readonly userId: string }
   /** The newest lines of all tenants with a level of 50 or above, newest first. */
   | { readonly kind: 'errors'; readonly since: number; readonly limit: number }
   /** The lines of a tenant that contain the word, oldest first. */

@@ -46,7 +46,7 @@ export async function openFiles(dir: string, layout: Layout): Promise<LogEngine>
       }
     },
     async find(query) {
-      const firstDay = query.kind === 'lookup' ? -Infinity : dayOf(query.since);
+      const firstDay = 'since' in query ? dayOf(query.since) : -Infinity;
       const files = (await readdir(dir)).filter((name) => parseInt(name) >= firstDay);
       const rows = await duckDb.query(
         `SELECT line FROM (${files.map(rowsIn).join(' UNION ALL ')}) WHERE ${clausesOf(query)}`,
@@ -61,6 +61,8 @@ function clausesOf(query: Query): string {
   switch (query.kind) {
     case 'lookup':
       return `id = ${quoted(query.value)} ORDER BY time DESC`;
+    case 'user':
+      return `tenant = ${quoted(query.tenant)} AND userId = ${quoted(query.userId)} ORDER BY time`;
     case 'errors':
       return `level >= 50 AND time >= ${query.since} ORDER BY time DESC LIMIT ${query.limit}`;
     case 'word': {

@@ -19,6 +19,8 @@ const BODY_LINES = 100;
 /** How many queries give the median of a figure. */
 const TIMES = 5;
 const LARGEST_TENANT = 't0';
+/** Each of these has about a hundredth of that tenant's lines. */
+const USERS = ['u0-5', 'u0-6', 'u0-7', 'u0-8', 'u0-9'];
 
 export interface Question {
   readonly figure: string;
@@ -47,20 +49,22 @@ export function answerOf(lines: readonly string[], { field }: Pick<Layout, 'fiel
   return `${lines.length} lines with the hash ${hash('sha1', ordered.map((line) => hash('sha1', line)).join())}`;
 }
 
-/** Lookups and words differ from one query to the next, so that no cache of an earlier one can hold the answer. */
+/** Ids, users and words differ from one query to the next, so that no cache of an earlier one can hold the answer. */
 export function writeLogs(dir: string, count: number): void {
   const now = Date.now();
   const week = now - 7 * DAY;
   const file = new BodyFile(dir);
   const errors: Line[] = [];
   const mentions = RARE_WORDS.map((word): [string, string[]] => [word, []]);
+  const users = new Map<string, string[]>(USERS.map((userId) => [userId, []]));
   const requests = new Map<string, string[]>();
   let lastId = '';
   for (const line of logLines(count, now - SPAN, now)) {
-    const { time, level, tenant, requestId, text } = line;
+    const { time, level, tenant, userId, requestId, text } = line;
     if (requestId !== lastId && file.lines >= placeOf(requests.size, count)) requests.set(requestId, []);
     lastId = requestId;
     requests.get(requestId)?.unshift(text);
+    users.get(userId)?.push(text);
     if (level >= ERROR_LEVEL) errors.push(line);
     if (tenant === LARGEST_TENANT && time >= week)
       for (const [word, lines] of mentions) if (text.includes(word)) lines.push(text);
@@ -76,12 +80,15 @@ export function writeLogs(dir: string, count: number): void {
     const lines = found.map(({ text }) => text).reverse();
     return Array<Question>(TIMES).fill(ask(figure, { kind: 'errors', since, limit }, lines));
   };
+  const lookups = [...requests].map(([value, lines], index) =>
+    ask(index === 0 ? QUERY.first : QUERY.request, { kind: 'lookup', value, isNumber: false }, lines),
+  );
   file.finish({ today: now - TODAY }, [
-    ...[...requests].map(([value, lines], index) =>
-      ask(index === 0 ? QUERY.first : QUERY.request, { kind: 'lookup', value, isNumber: false }, lines),
-    ),
-    ...askErrors(QUERY.newest, 0, 100),
+    lookups[0]!,
+    ...[...users].map(([userId, lines]) => ask(QUERY.user, { kind: 'user', tenant: LARGEST_TENANT, userId }, lines)),
     ...askErrors(QUERY.hour, now - HOUR, 1_000),
+    ...askErrors(QUERY.newest, 0, 100),
+    ...lookups.slice(1),
     ...mentions.map(([word, lines]) =>
       ask(QUERY.word, { kind: 'word', tenant: LARGEST_TENANT, word, since: week }, lines),
     ),

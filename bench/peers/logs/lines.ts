@@ -41,6 +41,7 @@ export interface Line {
   readonly time: number;
   readonly level: number;
   readonly tenant: string;
+  readonly userId: string;
   readonly requestId: string;
   readonly text: string;
 }
@@ -58,7 +59,8 @@ export function* logLines(count: number, since: number, until: number): Generato
       if (index === count) return;
       index += 1;
       const time = Math.floor(since + ((until - since) * index) / count);
-      yield { time, level, tenant, requestId, text: `{"level":${level},"time":${time},${context},${fields}}` };
+      const text = `{"level":${level},"time":${time},${context},${fields}}`;
+      yield { time, level, tenant, userId, requestId, text };
     }
   }
 }

@@ -25,6 +25,8 @@ export async function openMillrace(checkout: string, dir: string, { field }: Lay
         const where = { [field ?? 'reqId']: isNumber ? [value, BigInt(value)] : value };
         return store.search({ prefix: PREFIX, where, reverse: true });
       }
+      case 'user':
+        return (await store.findStream(PREFIX + query.tenant))!.read({ where: { userId: query.userId } });
       case 'errors': {
         const { since, limit } = query;
         return store.search({ prefix: PREFIX, where: { level: { gte: 50 } }, since, limit, reverse: true });

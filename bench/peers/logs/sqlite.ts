@@ -40,6 +40,8 @@ function selectionOf(query: Query): [clauses: string, ...values: (string | numbe
     case 'lookup':
       // The plus keeps SQLite from going through the index of times, which is slower than a scan.
       return ['id = ? ORDER BY +time DESC', query.value];
+    case 'user':
+      return ['tenant = ? AND userId = ? ORDER BY time', query.tenant, query.userId];
     case 'errors':
       return ['level >= 50 AND time >= ? ORDER BY time DESC LIMIT ?', query.since, query.limit];
     case 'word':

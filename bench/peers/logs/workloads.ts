@@ -9,9 +9,10 @@ const LINES = 2_000_000;
 /** The figures of the queries. The lookup that comes first in its process has a figure of its own. */
 export const QUERY = {
   first: 'first lookup',
-  request: 'request id',
-  newest: 'newest 100 errors',
+  user: 'user',
   hour: 'errors of an hour',
+  newest: 'newest 100 errors',
+  request: 'request id',
   word: 'word in 7 days',
   own: 'lookup',
 } as const;
@@ -30,7 +31,7 @@ export const LOGS: PeerWorkload = {
   figures: [
     ...figuresIn('seconds', 'ingest', 'packing'),
     ...figuresIn('bytes', 'bytes at rest', 'reserved'),
-    ...figuresIn('ms', QUERY.first, QUERY.request, QUERY.newest, QUERY.hour, QUERY.word),
+    ...figuresIn('ms', QUERY.first, QUERY.user, QUERY.hour, QUERY.newest, QUERY.request, QUERY.word),
   ],
 };
 
