@@ -29,7 +29,11 @@ export interface RecordFile {
 }
 
 /** Checks every line. Throws an error that names the file and says what is wrong. */
-export async function readRecordFile(path: string, warn: (text: string) => void, keptMax: Amount = USED_MAX): Promise<RecordFile> {
+export async function readRecordFile(
+  path: string,
+  warn: (text: string) => void,
+  keptMax: Amount = USED_MAX,
+): Promise<RecordFile> {
   const kept: Buffer[] = [];
   let keptBytes = 0;
   const records: Buffer[] = [];

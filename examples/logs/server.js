@@ -74,7 +74,9 @@ export function logServer(logs, logger, stopping) {
 
 function filterOf(query, usualLimit) {
   const { since, until, contains, level, limit = usualLimit, ...fields } = parse(query);
-  const where = Object.fromEntries(Object.entries(fields).map(([path, texts]) => [path, [texts].flat().flatMap(valuesOf)]));
+  const where = Object.fromEntries(
+    Object.entries(fields).map(([path, texts]) => [path, [texts].flat().flatMap(valuesOf)]),
+  );
   if (level !== undefined) where.level = { gte: Number(level) };
   return { since, until, contains, where, limit: Number(limit) };
 }

@@ -81,7 +81,13 @@ export function takeRows(count: number, frameBytes: number): FieldRows {
 
 const NO_BODY = new Uint8Array(0);
 const NO_FIELDS: RecordFields = allocateFields(0);
-export const NO_RECORDS: RecordIndex = new RecordIndex(new DataView(NO_BODY.buffer), NO_BODY.buffer, 0, NO_FIELDS, false);
+export const NO_RECORDS: RecordIndex = new RecordIndex(
+  new DataView(NO_BODY.buffer),
+  NO_BODY.buffer,
+  0,
+  NO_FIELDS,
+  false,
+);
 
 /** What one batch is decoded into after the other: each overwrites the one before. */
 export class BatchMemory {

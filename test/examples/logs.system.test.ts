@@ -9,10 +9,20 @@ import { findIn, unpack } from '../deletion/stored-bytes.ts';
 import { collect, StoreFolder } from '../support/test-store.ts';
 import { type Service, startExample } from './service.ts';
 
+interface Line {
+  readonly time: number;
+  readonly level: number;
+  readonly tenant: string;
+  readonly reqId: string;
+  readonly req?: { readonly method: string };
+  readonly res?: { readonly statusCode: number };
+  readonly err?: { readonly message: string };
+}
+
 const DAY = 86_400_000;
 const NOW = Date.now();
 const TEXTS = [...logLines(3_000, NOW - 20 * DAY, NOW)].map(({ text }) => text);
-const NEWEST_FIRST = TEXTS.map((text) => JSON.parse(text)).reverse();
+const NEWEST_FIRST = TEXTS.map((text) => JSON.parse(text) as Line).reverse();
 
 async function fill(service: Service): Promise<void> {
   for (let at = 0; at < TEXTS.length; at += 500) {
@@ -29,17 +39,20 @@ test('the log service finds its lines after a kill, also those of one tenant who
   await fill(killed);
   await killed.end('SIGKILL');
   const service = await startExample(t, 'logs', dir);
-  const { reqId } = NEWEST_FIRST[1_000];
+  const { reqId } = NEWEST_FIRST[1_000]!;
   const until = new Date(NOW - DAY);
   for (const [path, matches, limit = 100] of [
     [`?reqId=${reqId}`, (line) => line.reqId === reqId],
     ['?level=40&limit=7', (line) => line.level >= 40, 7],
     ['?res.statusCode=500', (line) => line.res?.statusCode === 500],
-    ['?contains=ETIMEDOUT', (line) => line.err?.message.includes('ETIMEDOUT')],
-    [`?until=${until.toISOString()}`, (line) => line.time < until],
+    ['?contains=ETIMEDOUT', (line) => /ETIMEDOUT/.test(line.err?.message ?? '')],
+    [`?until=${until.toISOString()}`, (line) => line.time < until.getTime()],
     ['/t1?limit=1000', (line) => line.tenant === 't1', 1_000],
-    ['/t0?since=30d&req.method=PUT&req.method=DELETE', (line) => line.tenant === 't0' && /PUT|DEL/.test(line.req?.method)],
-  ] as [string, (line: (typeof NEWEST_FIRST)[number]) => boolean, number?][]) {
+    [
+      '/t0?since=30d&req.method=PUT&req.method=DELETE',
+      (line) => line.tenant === 't0' && /PUT|DEL/.test(line.req?.method ?? ''),
+    ],
+  ] as [string, (line: Line) => boolean, number?][]) {
     const lines = NEWEST_FIRST.filter(matches).slice(0, limit);
     assert.ok(lines.length > 0, path);
     assert.deepEqual(await service.ask(`/logs${path}`), { status: 200, lines }, path);

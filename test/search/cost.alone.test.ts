@@ -103,6 +103,20 @@ test('a search for one string decodes hardly any packed chunk that lacks it', as
   }
 });
 
+test('a condition that Bloom filters cannot decide makes a search with a limit fetch no more chunks', async (t) => {
+  const store = await storeOf(t);
+  const work = countWork(t);
+  const value = () => JSON.stringify({ level: 50, id: text(16), text: 'x'.repeat(200) });
+  await fill(store, 2, 4_000, (_, index) => ({ timestamp: T0 + index, value: value() }));
+  await store.flush();
+  await store.compact({ force: true });
+  const bytesOf = async (options: SearchOptions) =>
+    (await workOf(work, () => placesOf(store.search({ ...options, reverse: true, limit: 10 })))).readBytes;
+  // The first search also reads the footer.
+  await bytesOf({});
+  assert.equal(await bytesOf({ where: { level: { gte: 50 } } }), await bytesOf({}));
+});
+
 const SHAPES: Record<string, [streams: number, count: number, timeOf: (stream: number, index: number) => number]> = {
   '200 streams': [200, 50, (stream, index) => 200 * index + stream],
   'large runs that all span the whole time': [10, 1_000, (_, index) => index],

@@ -16,7 +16,9 @@ const quoted = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 export async function openFiles(dir: string, layout: Layout): Promise<LogEngine> {
   const duckDb = await connectDuckDb();
   await duckDb.query(SETUP);
-  const idPath = (layout.field ?? 'reqId').split('.').map((name) => `/${name.replace(/~/g, '~0').replace(/\//g, '~1')}`);
+  const idPath = (layout.field ?? 'reqId')
+    .split('.')
+    .map((name) => `/${name.replace(/~/g, '~0').replace(/\//g, '~1')}`);
   const columns = `TRY_CAST(json ->> 'time' AS BIGINT) AS time, json ->> 'tenant' AS tenant,
     TRY_CAST(json ->> 'level' AS INTEGER) AS level, json ->> 'userId' AS userId,
     json ->> ${quoted(idPath.join(''))} AS id, json::VARCHAR AS line`;

@@ -28,7 +28,7 @@ suite('the logs', () => {
     const lines = [...logLines(20_000, 1.7e12, 1.8e12)];
     const meanBytes = lines.reduce((sum, { text }) => sum + text.length, 0) / lines.length;
     assert.ok(meanBytes >= LINE_BYTES && meanBytes < 1.03 * LINE_BYTES, `${meanBytes}`);
-    const tenants = Map.groupBy(lines, ({ text }) => JSON.parse(text).tenant);
+    const tenants = Map.groupBy(lines, ({ text }) => (JSON.parse(text) as { tenant: string }).tenant);
     assert.equal(tenants.size, 200);
     assert.equal(Math.round(lines.length / tenants.get('t0')!.length), 8);
   });
