@@ -39,7 +39,7 @@ export interface Peer {
   readonly preallocate?: (dir: string) => Promise<void>;
   /** What stores the readings of the telemetry service: `ServerJob.engine`. Without it, the engine takes no part. */
   readonly telemetry?: string | undefined;
-  /** What stores the lines of the log service, as `openEngine` names it. Without it, the engine takes no part. */
+  /** What stores the lines of the log service, as `loadLogs` takes it. Without it, the engine takes no part. */
   readonly logs?: string | undefined;
   /** Only a build of millrace has it. */
   readonly openStore?: (dir: string) => Promise<Store>;

@@ -106,7 +106,7 @@ class Requests {
 
   #message(): string {
     let message = '';
-    for (const part of this.#pick(this.#templates)) message += typeof part === 'string' ? part : part();
+    for (const part of this.#pick(this.#templates)) message += typeof part === 'string' ? part : String(part());
     return message;
   }
 

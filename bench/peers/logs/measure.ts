@@ -17,7 +17,7 @@ const START_UP = 300;
 type Place = Pick<PeerJob, 'dir' | 'window'>;
 
 /** `name` is a checkout of millrace, `node:sqlite` or `DuckDB`. */
-export async function openEngine(name: string, dir: string, layout: Layout): Promise<LogEngine> {
+async function openEngine(name: string, dir: string, layout: Layout): Promise<LogEngine> {
   if (name === 'node:sqlite') return (await import('./sqlite.ts')).openSqlite(dir, layout);
   if (name === 'DuckDB') return (await import('./files.ts')).openFiles(dir, layout);
   return (await import('./millrace.ts')).openMillrace(name, dir, layout);
