@@ -76,6 +76,7 @@ export function shown(value: unknown): string {
 
 function shownObject(value: object): string {
   const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (type === 'RegExp') return 'a regular expression';
   return type.startsWith('Temporal.Plain') ? `a ${type}, which has no time zone` : 'an object';
 }
 

@@ -57,6 +57,8 @@ const ANY_MISREADINGS: readonly Misreading[] = [
   [/^[^=?]*?[\s,;&|][\w.$]+\s*([=<>~]|!=)|\s(AND|NOT|&&)\s/, () => 'give each condition separately'],
   [/^["'`“‘]/, () => 'close the quotes at the end of the value, with the escapes of JSON inside double quotes'],
   [/^([=>~!]|<[\s\d=])/, () => 'use one of the operators =, !=, >, >=, <, <= and ~'],
+  [/^\/[^/]+\/i$/, (path) => `there are no regular expressions: for a part of a string, write ${path}~text`],
+  [/^-?\d+;$/, () => 'leave out the semicolon'],
 ];
 const VALUE_MISREADINGS: readonly Misreading[] = [
   ...ANY_MISREADINGS,

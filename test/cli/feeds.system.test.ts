@@ -120,6 +120,7 @@ test('mistakes are refused, and the error says what to write', async (t) => {
     assert.equal(stderr.split('\n').length, 2, stderr);
   };
   await says(/STREAM_NOT_FOUND.*it is a feed/, 'info', 'f');
+  await says(/STREAM_NOT_FOUND.*not a pattern.*--prefix/, 'read', 's*');
   for (const [expected, command, ...args] of [
     [/not a pattern.*write "s"/, 'feeds', 'g', '--prefix', 's*'],
     [/ends in .gz.*uncompressed NDJSON/, 'export', 'empty', '-o', join(folder.parent, 'x.gz')],

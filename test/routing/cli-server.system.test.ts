@@ -72,7 +72,7 @@ for (const isRemote of [false, true]) {
     const many = Array.from({ length: 1_100 }, (_, at) => line(at));
     const { code, stdout } = await ingest(['text', '', ...many, '{}'].join('\n'), '--odd-stream', 'odd');
     assert.equal(code, 0);
-    assert.match(stdout, /^1,102 records .* streams that begin with "logs\.", except for 2 in odd\n$/);
+    assert.match(stdout, /^1,102 records .* kept: 1,100 in the streams that begin with "logs\.", and 2 in odd\n$/);
     const fields = ['--key-field', 'id', '--timestamp-field', 'day'];
     assert.equal((await ingest('tenant,id,day\nc,7,2026-01-31\n', '--csv', ...fields)).stderr, '');
     assert.equal(

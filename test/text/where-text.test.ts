@@ -54,6 +54,8 @@ test('ordinary values need no quotes', () => {
   const values = ['/x?a=1&b=2', 'a&b', 'YQ==', "O'Brien", '5"', '<nil>', 'No such file or directory', 'this and that'];
   for (const a of [...values, 'C:\\temp', '[INFO] started', '100%', '{GUID}', '+47 123', '-', '9'.repeat(400)])
     assert.ok(finds(JSON.stringify({ a }), `a=${a}`), a);
+  for (const a of ['/api/', '/api/id', '/api/v1/i', 'return 0;'])
+    assert.ok(finds(JSON.stringify({ a }), `a=${a}`, `a~${a}`), a);
   for (const name of ["driver's name", 'Price (USD)', 'count(*)', 'Growth %', '@level', 'Not Started', '__proto__'])
     assert.ok(finds(`{"${name}":1}`, `${name}=1`), name);
 });
@@ -70,6 +72,9 @@ test('a value that would be misread is refused, and the error shows how to write
     ['=', 'each item', '[]', '[1,]', '[[1]]'],
     ['=', 'one of the operators', '!x'],
     ['~', 'no pattern', 'time.*out', '^x', 'x$', 'x|y', '%x%', '\\d+', '[0-9]', '=x'],
+    ['~', 'no regular expressions', '/timeout/i'],
+    ['=', 'no regular expressions', '/^time out$/i'],
+    ['=', 'semicolon', '50;'],
     ['>=', 'without a unit', '1s', '10KB', '1_000', '1,000', 'now-1h', '1<b'],
   ] as const) {
     for (const a of values) {
@@ -90,6 +95,10 @@ test('what is no condition is refused', () => {
   for (const text of ['a!~x', 'a>', 'a~', 'a.*=1', 'a>1e999', '{"a":{"b":1}}', '{"a":1e999}', 'a=812345678901234562.5'])
     assert.throws(() => read(text), refusal(''), text);
   assert.throws(() => read('a>1', 'a>2'), refusal('twice'));
+});
+
+test('the refusal of a regular expression in the library names it', () => {
+  assert.throws(() => ContentFilter.of({ a: /x/i }, undefined), refusal('not a regular expression'));
 });
 
 test('input past a limit is refused, and input just within it is read', () => {

@@ -87,8 +87,10 @@ export class LineRoute {
   /** For the summary, behind the number of records. */
   get place(): string {
     const { prefix, oddStream } = this.#options;
-    const odd = oddStream === undefined ? '' : `, except for ${this.oddRecords.toLocaleString('en')} in ${oddStream}`;
-    return ` in the streams that begin with ${quote(prefix)}${odd}`;
+    const streams = `in the streams that begin with ${quote(prefix)}`;
+    if (this.oddRecords === 0) return ` ${streams}`;
+    const routed = (this.records - this.oddRecords).toLocaleString('en');
+    return `: ${routed} ${streams}, and ${this.oddRecords.toLocaleString('en')} in ${oddStream}`;
   }
 
   targetIn(store: StoreAccess): AppendTarget & { readonly kept: Kept | undefined } {

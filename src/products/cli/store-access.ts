@@ -155,10 +155,11 @@ export async function existingStream(store: StoreAccess, name: string, signal?: 
 export async function noStream(store: StoreAccess, name: string, signal?: AbortSignal): Promise<MillraceError> {
   // Only for the advice, so a failure must not replace the error.
   const feed = await store.feed(name, signal).catch(() => undefined);
+  const unknown = name.endsWith('*')
+    ? 'a name is not a pattern, but read, tail, export and configure take --prefix'
+    : '"millrace ls" lists the streams';
   const advice =
-    feed === undefined
-      ? '"millrace ls" lists the streams'
-      : 'it is a feed, so use "millrace feeds", or --feed with read and offsets';
+    feed === undefined ? unknown : 'it is a feed, so use "millrace feeds", or --feed with read and offsets';
   return new MillraceError('ERR_MILLRACE_STREAM_NOT_FOUND', `there is no stream ${JSON.stringify(name)}: ${advice}`, {
     details: { stream: name },
   });
