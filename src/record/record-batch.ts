@@ -7,7 +7,7 @@ import { type TimeInput, timestampOf } from '../units/values.ts';
 import { ABSENT, FRAME_FLAG, FRAME_HEADER_BYTES, FRAME_KIND, paddedRecord } from './frame-format.ts';
 import { type IdBound, publishedBounds, publishedPosition } from './published-position.ts';
 import { RecordCursor } from './record-cursor.ts';
-import { type BatchMemory, type RecordFields, RecordIndex, takeRows } from './record-index.ts';
+import { type BatchMemory, NO_RECORDS, type RecordFields, RecordIndex, takeRows } from './record-index.ts';
 import { type FrameHeader, recordHeaderBytes, walkFrames } from './frame-reader.ts';
 import {
   headerCount,
@@ -105,7 +105,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
 
   /** @internal No records: it only moves a cursor. */
   static empty(nextOffset: number): RecordBatch {
-    return RecordBatch.decode(new Uint8Array(0), { name: '', baseOffset: 0 }, nextOffset, nextOffset);
+    return new RecordBatch(NO_RECORDS, 0, 0, nextOffset);
   }
 
   /** Offset of record 0, with `reverse` the highest; `nextOffset` when the batch is empty. */
@@ -222,8 +222,12 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The records of a forward batch with `since <= timestamp < until`. It covers the same offsets. */
   between(since: number, until: number): RecordBatch {
     const times = this.#index.fields.timestamps.subarray(this.#start, this.#start + this.length);
+    let index = 0;
+    while (index < times.length && (times[index] as number) >= since && (times[index] as number) < until) index += 1;
+    // Most batches lie wholly within the times, and need no list.
+    if (index === times.length) return this;
     const indexes: number[] = [];
-    for (let index = 0; index < times.length; index += 1) {
+    for (index = 0; index < times.length; index += 1) {
       if ((times[index] as number) >= since && (times[index] as number) < until) indexes.push(index);
     }
     return this.pick(indexes);
@@ -232,6 +236,7 @@ export class RecordBatch implements Iterable<StreamRecord> {
   /** @internal The records of a forward batch with these indexes, which ascend. It covers the same offsets. */
   pick(indexes: readonly number[]): RecordBatch {
     if (indexes.length === this.length) return this;
+    if (indexes.length === 0) return RecordBatch.empty(this.nextOffset);
     const { view, memory, start, fields: all, hasHeaders } = this.#index;
     // Other followers may share the index.
     const { fields, first } = takeRows(indexes.length, 0);

@@ -7,11 +7,11 @@
  */
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { KIB, MIB } from '../limits/limits.ts';
+import { BloomJudge } from '../read/bloom-judge.ts';
 import type { ChunkIndex } from '../read/plan.ts';
 import { RecordBatch } from '../record/record-batch.ts';
 import type { BatchMemory } from '../record/record-index.ts';
 import { partition } from '../segment/footer.ts';
-import { delayOf } from '../segment/format.ts';
 import type { Scope } from './scope.ts';
 import { isUnflushed, type Stretch } from './stretch.ts';
 import { UNFLUSHED_BYTES } from './survey.ts';
@@ -46,9 +46,9 @@ export async function visit(scope: Scope, stretch: Stretch, visitor: Visitor, me
   if (stretch.from >= stretch.to) return;
   const end = reverse ? stretch.from : stretch.to;
   const stop = chunks?.nextStop(visitor.firstBytes) ?? end;
-  // A filter by content may let the scan skip far beyond the stop at no cost. Any other scan is told where to stop, so
-  // that it fetches nothing in vain.
-  const reach = filter.isByContent ? end : stop;
+  // Bloom filters may let the scan skip far beyond the stop at no cost. Any other scan is told where to stop, so that
+  // it fetches nothing in vain.
+  const reach = chunks?.hasUsefulBlooms === true ? end : stop;
   // A scan reads one request ahead, so the requests are a small part of what the visit is to read.
   const share = Math.abs(stop - (reverse ? stretch.to : stretch.from)) / (run.nextOffset - run.firstOffset);
   const readBytes = REQUEST_BYTES_MIN * Math.ceil((share * run.byteLength) / 4 / REQUEST_BYTES_MIN);
@@ -99,20 +99,23 @@ class RunChunks {
   readonly #stretch: Stretch;
   readonly #run: FoundRun;
   readonly #index: ChunkIndex;
-  readonly #delay: number;
 
   constructor(scope: Scope, stretch: Stretch, run: FoundRun, index: ChunkIndex) {
     this.#scope = scope;
     this.#stretch = stretch;
     this.#run = run;
     this.#index = index;
-    this.#delay = delayOf(index.reader.footer.findRunAt(run.byteOffset)?.lateness ?? 0);
+  }
+
+  get hasUsefulBlooms(): boolean {
+    return this.#index.hasBlooms && BloomJudge.of(this.#scope.filter) !== undefined;
   }
 
   /** Moves the stretch past the chunks that lie wholly before the filter's times or the search's position. */
   skipPassed(): void {
     const scope = this.#scope;
     const { name } = this.#stretch.stream;
+    if (scope.isAhead(this.#stretch.timestamp, name, this.#stretch.offset)) return;
     const [first, end] = this.#covering();
     const boundary = partition(first, end, (chunk) =>
       scope.reverse
@@ -166,7 +169,7 @@ class RunChunks {
 
   /** No record of the run from this chunk on is earlier. */
   #earliestFrom(chunk: number): number {
-    const estimate = chunk === this.#index.first ? -Infinity : this.#latestUpTo(chunk - 1) - this.#delay;
+    const estimate = chunk === this.#index.first ? -Infinity : this.#latestUpTo(chunk - 1) - this.#index.delay;
     return Math.max(this.#run.firstTimestamp, estimate);
   }
 }
