@@ -1,9 +1,12 @@
-/** The lines of one call: staged in the order of the input, and divided into a part for each stream. */
+/**
+ * The lines of one call: staged in the order of the input, and divided into a part for each stream. A part is a list of
+ * *streaks*, which are consecutive records of its stream, such as the lines of one request. Each is copied as a whole.
+ */
 import { type FrameAppender, timeOf, type WritableStreamState } from '../append/frame-appender.ts';
 import { type GroupContext, withFrames } from '../append/group-size.ts';
 import type { GroupRoom, PlaceableGroup, RecordGroup } from '../append/record-group.ts';
 import { StagedRecords } from '../append/staged-records.ts';
-import { contentBytes, type StagingChunk, type StagingCursor } from '../append/staging-arena.ts';
+import { contentBytes, seek, type StagingChunk, type StagingCursor } from '../append/staging-arena.ts';
 import { required } from '../base/assert.ts';
 import { EARLY_BEFORE } from '../base/early-time.ts';
 import { recordBytes } from '../record/frame-format.ts';
@@ -22,6 +25,21 @@ export interface AppendedLines {
   readonly oddRecords: number;
 }
 
+/** `chunk`, `at` and `bytes` tell where its records lie, once the call has been located. */
+class Streak {
+  /** The index of its first record in the call. */
+  readonly row: number;
+  readonly length: number;
+  chunk: StagingChunk | undefined;
+  at: number = 0;
+  bytes: number = 0;
+
+  constructor(row: number, length: number) {
+    this.row = row;
+    this.length = length;
+  }
+}
+
 const LONE_SURROGATE = /\p{Cs}/gu;
 
 export class RoutedCall {
@@ -31,11 +49,12 @@ export class RoutedCall {
   readonly parts: Map<string, Part> = new Map();
   records: StagedRecords = new StagedRecords();
   oddRecords: number = 0;
-  /** By row: the chunk and the index at which the record lies. `locate` fills them. */
-  readonly chunks: StagingChunk[] = [];
-  readonly places: number[] = [];
   /** Whether the lane's queue refers to the records. */
   isHeld: boolean = false;
+  /** The number that errors give to the first line of the next chunk, if that continues the last one. */
+  nextLine: number = 1;
+  /** Those of all parts, in the order of the input. */
+  readonly #streaks: Streak[] = [];
 
   constructor(routing: Routing, signal?: AbortSignal) {
     this.routing = routing;
@@ -50,9 +69,9 @@ export class RoutedCall {
    * Copies the lines of a chunk. Throws for the first that is refused, and returns false unless each stream that is new
    * to the call `isAllowed`. In both cases the parts stay as they were, so none of the lines will be stored.
    */
-  add(chunk: Uint8Array | string, isAllowed?: (name: string) => boolean): boolean {
+  add(chunk: Uint8Array | string, isAllowed?: (name: string) => boolean, firstLine: number = 1): boolean {
     const streams: (string | undefined)[] = [];
-    stageFieldLines(wellFormed(chunk), this.routing.lines, this.records, streams);
+    this.nextLine = stageFieldLines(wellFormed(chunk), this.routing.lines, this.records, streams, firstLine);
     return this.#divide(streams, isAllowed);
   }
 
@@ -66,12 +85,12 @@ export class RoutedCall {
   /** Gives the records of these parts to the odd stream, in the order of the input. */
   makeOdd(parts: readonly Part[]): void {
     const odd = this.#partOf(this.#oddStream);
-    for (const { name, rows } of parts) {
+    for (const { name, streaks, length } of parts) {
       this.parts.delete(name);
-      this.oddRecords += rows.length;
-      for (const row of rows) odd.rows.push(row);
+      this.oddRecords += length;
+      for (const streak of streaks) odd.add(streak);
     }
-    odd.rows.sort((one, other) => one - other);
+    odd.streaks.sort((one, other) => one.row - other.row);
   }
 
   /** Moves the records into memory of their size, for a call that has to wait. They are staged in a reused MiB. */
@@ -83,12 +102,17 @@ export class RoutedCall {
 
   /** Called before the parts are placed. */
   locate(): void {
-    const { chunks, places } = this;
-    if (places.length > 0) return;
-    this.records.visit((_memory, at, _row, cursor) => {
-      chunks.push(cursor.chunk);
-      places.push(at);
-    });
+    const cursor = this.records.cursor();
+    let row = 0;
+    for (const streak of this.#streaks) {
+      // The records of a refused chunk belong to no streak.
+      for (; row < streak.row; row += 1) passRecord(cursor);
+      seek(cursor, false);
+      streak.chunk = cursor.chunk;
+      streak.at = cursor.at;
+      streak.bytes = 0;
+      for (; row < streak.row + streak.length; row += 1) streak.bytes += passRecord(cursor);
+    }
   }
 
   get #oddStream(): string {
@@ -99,25 +123,28 @@ export class RoutedCall {
   #divide(streams: readonly (string | undefined)[], isAllowed?: (name: string) => boolean): boolean {
     const first = this.records.length - streams.length;
     let oddRecords = 0;
-    for (let index = 0; index < streams.length; index += 1) {
-      if (streams[index] === undefined) oddRecords += 1;
-      const name = streams[index] ?? this.#oddStream;
-      let part = this.parts.get(name);
+    for (let start = 0, end = 0; start < streams.length; start = end) {
+      const stream = streams[start];
+      while (++end < streams.length && streams[end] === stream) continue;
+      if (stream === undefined) oddRecords += end - start;
+      const name = stream ?? this.#oddStream;
+      const part = this.parts.get(name);
       if (part === undefined && isAllowed?.(name) === false) {
-        this.#dropRows(first);
+        this.#dropFrom(first);
         return false;
       }
-      part ??= this.#partOf(name);
-      part.rows.push(first + index);
+      const streak = new Streak(first + start, end - start);
+      this.#streaks.push(streak);
+      (part ?? this.#partOf(name)).add(streak);
     }
     this.oddRecords += oddRecords;
     return true;
   }
 
-  #dropRows(first: number): void {
-    for (const { name, rows } of this.parts.values()) {
-      rows.length = rows.findLastIndex((row) => row < first) + 1;
-      if (rows.length === 0) this.parts.delete(name);
+  #dropFrom(row: number): void {
+    for (const part of this.parts.values()) {
+      while ((part.streaks.at(-1)?.row ?? -1) >= row) part.length -= (part.streaks.pop() as Streak).length;
+      if (part.length === 0) this.parts.delete(part.name);
     }
   }
 
@@ -131,8 +158,8 @@ export class RoutedCall {
 /** The records of a call that go to one stream. They enter the ring from where they were staged. */
 export class Part implements RecordGroup {
   readonly name: string;
-  /** The indexes of its records in the call. */
-  readonly rows: number[] = [];
+  readonly streaks: Streak[] = [];
+  length: number = 0;
   /** Absent until the stream is known to be open. */
   open: OpenStream | undefined;
   /** Whether a commit has found `open` deleted, which this process may not know otherwise. */
@@ -146,29 +173,42 @@ export class Part implements RecordGroup {
     this.name = name;
   }
 
-  get length(): number {
-    return this.rows.length;
+  add(streak: Streak): void {
+    this.streaks.push(streak);
+    this.length += streak.length;
   }
 
   /** The records were checked as they were staged. */
   measure(context: GroupContext): GroupRoom {
-    const { chunks, places, records } = this.#call;
+    const { times } = this.#call.records;
     let bytes = 0;
     let oldest = Infinity;
-    for (const row of this.rows) {
-      bytes += recordBytes(0, contentBytes((chunks[row] as StagingChunk).memory.words, places[row] as number));
-      const timestamp = timeOf(records.times, row, context.now);
-      if (timestamp < oldest && timestamp >= EARLY_BEFORE) oldest = timestamp;
+    for (const streak of this.streaks) {
+      bytes += streak.bytes;
+      for (let row = streak.row; row < streak.row + streak.length; row += 1) {
+        const timestamp = timeOf(times, row, context.now);
+        if (timestamp < oldest && timestamp >= EARLY_BEFORE) oldest = timestamp;
+      }
     }
     return { bytes: withFrames(bytes, 0, context), isAtomic: false, oldest };
   }
 
   place(appender: FrameAppender, stream: WritableStreamState, index: number, now: number): number {
-    const { chunks, places, records } = this.#call;
-    for (const { rows } = this; index < rows.length; index += 1) {
-      const row = rows[index] as number;
-      const cursor: StagingCursor = { chunk: chunks[row] as StagingChunk, at: places[row] as number };
-      if (appender.appendStaged(stream, cursor, 1, now, undefined, records.times, row) === 0) break;
+    const { times } = this.#call.records;
+    let passed = 0;
+    for (const { row, length, chunk, at } of this.streaks) {
+      let done = index - passed;
+      passed += length;
+      if (done >= length) continue;
+      const cursor = { chunk: chunk as StagingChunk, at };
+      for (let skipped = 0; skipped < done; skipped += 1) passRecord(cursor);
+      while (done < length) {
+        seek(cursor, false);
+        const count = appender.appendStaged(stream, cursor, length - done, now, undefined, times, row + done);
+        if (count === 0) return index;
+        done += count;
+        index += count;
+      }
     }
     return index;
   }
@@ -178,6 +218,14 @@ export class Part implements RecordGroup {
     this.#call.isHeld = true;
     return this;
   }
+}
+
+/** Moves the cursor behind its record, and returns the record's size. */
+function passRecord(cursor: StagingCursor): number {
+  seek(cursor, false);
+  const bytes = recordBytes(0, contentBytes(cursor.chunk.memory.words, cursor.at));
+  cursor.at += bytes;
+  return bytes;
 }
 
 /**

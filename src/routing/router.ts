@@ -8,10 +8,10 @@
  * invalid, or if its stream cannot take it. Such lines go to the *odd stream*, and without one they refuse the call.
  *
  * A call goes like this:
- * 1. Its lines are checked and staged before it returns.
+ * 1. Its lines are checked and staged before it returns, except for the server's long bodies (`PAUSES`).
  * 2. If no call waits and all of its streams are open, its parts are placed in the lane at once. But while the WAL
- *    writes an earlier call, such calls *gather* into one, which is placed when that write ends. Their streams then
- *    share frames, whose number decides the cost of appending and flushing.
+ *    writes an earlier call, such calls *gather* into one, which is placed when that write has ended and no more calls
+ *    are expected (`linger.ts`). Their streams then share frames, whose number decides the cost of all later work.
  * 3. Otherwise it waits for a *round*, which opens the streams of all waiting calls together (`part-opener.ts`), and
  *    then places the calls in order.
  * 4. With a WAL, the call is answered when its last part is durable. Without one, the commit may find that a stream
@@ -28,16 +28,18 @@
 import type { Lane } from '../append/lane.ts';
 import { onAbort } from '../base/abort-listeners.ts';
 import { required } from '../base/assert.ts';
+import { setImmediate } from '../base/event-loop.ts';
 import { aborted, throwIfAborted, unlessAborted } from '../errors/aborted.ts';
 import { checkSignal } from '../errors/argument-checks.ts';
 import { isMillraceError } from '../errors/millrace-error.ts';
 import { quote } from '../errors/quote.ts';
 import { warn } from '../errors/warnings.ts';
-import { KIB } from '../limits/limits.ts';
+import { KIB, MIB } from '../limits/limits.ts';
 import type { ValueInput } from '../record/record-input.ts';
 import { snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamContext } from '../stream/context.ts';
-import { type AppendLinesOptions, CallOptions, type Routing } from './options.ts';
+import { Linger } from './linger.ts';
+import { type AppendLinesOptions, CallOptions, PAUSES, type Routing } from './options.ts';
 import { PartOpener, type RoutedStreams } from './part-opener.ts';
 import { type AppendedLines, type OpenStream, type Part, RoutedCall } from './routed-call.ts';
 
@@ -50,10 +52,17 @@ interface Unfinished extends Omit<PromiseWithResolvers<unknown>, 'promise'> {
 /** Calls that have become one. */
 interface Gathered extends PromiseWithResolvers<unknown> {
   readonly call: RoutedCall;
+  calls: number;
+  lingers: boolean;
+  isPlaced: boolean;
 }
 
-/** Gathered calls are placed at this size without waiting any longer. They are still in the processor's cache then. */
-const GATHERED_BYTES_MAX: number = 512 * KIB;
+/** Gathered calls are placed at this size without waiting any longer. */
+const GATHERED_BYTES_MAX: number = MIB;
+
+/** The kernel stages so much in 30 µs, but lines with unusual times take a thousand times as long. */
+const SLICE_BYTES: number = 32 * KIB;
+const NEWLINE = 10;
 
 /** A destination, which may have lines that it has not made a call of yet. */
 export interface LineBuffer {
@@ -65,6 +74,7 @@ export class LineRouter {
   readonly context: StreamContext;
   readonly buffers: Set<LineBuffer> = new Set();
   readonly #opener: PartOpener;
+  readonly #linger: Linger;
   readonly #options = new CallOptions();
   /** In the order in which they were made. */
   readonly #calls = new Map<RoutedCall, Unfinished>();
@@ -83,6 +93,7 @@ export class LineRouter {
 
   constructor(context: StreamContext, streams: RoutedStreams) {
     this.context = context;
+    this.#linger = new Linger(context.timers);
     this.#opener = new PartOpener(context, streams, {
       isWaiting: (call) => this.#calls.has(call),
       odd: (call, reason) => this.#warn(call.routing, reason),
@@ -97,8 +108,22 @@ export class LineRouter {
     checkSignal(signal);
     throwIfAborted(signal);
     const text = snapshotValue(chunk);
-    const appended = this.#gather(routing, text) ?? this.#appendAlone(new RoutedCall(routing, signal), text);
+    const appended =
+      PAUSES in options && typeof text !== 'string' && text.length > 2 * SLICE_BYTES
+        ? this.#appendInSlices(new RoutedCall(routing, signal), text)
+        : (this.#gather(routing, text) ?? this.#appendAlone(new RoutedCall(routing, signal), text));
     return signal === undefined ? appended : unlessAborted(signal, () => appended);
+  }
+
+  async #appendInSlices(call: RoutedCall, bytes: Uint8Array): Promise<AppendedLines> {
+    for (let start = 0, end; start < bytes.length; start = end) {
+      end = bytes.indexOf(NEWLINE, start + SLICE_BYTES) + 1 || bytes.length;
+      this.stage(call, bytes.subarray(start, end), undefined, call.nextLine);
+      await new Promise((resolve) => setImmediate(resolve));
+      throwIfAborted(call.signal);
+      this.context.check();
+    }
+    return this.submit(call);
   }
 
   #appendAlone(call: RoutedCall, chunk: Uint8Array | string): Promise<AppendedLines> {
@@ -113,12 +138,15 @@ export class LineRouter {
 
   /** Returns `undefined` if the lines cannot gather, because they are many or could not be placed at once. */
   #gather(routing: Routing, chunk: Uint8Array | string): Promise<AppendedLines> | undefined {
-    if (this.#writing === undefined || this.#isInRounds || this.context.writer().hasQueue) return undefined;
+    if (this.#writing === undefined && this.#gathered === undefined) return undefined;
+    if (this.#isInRounds || this.context.writer().hasQueue) return undefined;
     // A chunk of the wrong type is refused as it is staged.
     if (((chunk as typeof chunk | null)?.length ?? 0) >= GATHERED_BYTES_MAX) return undefined;
     if (this.#gathered?.call.routing !== routing) this.#placeGathered();
     if (this.#isInRounds) return undefined;
-    const { call, promise } = (this.#gathered ??= newGathered(routing));
+    if (this.#gathered === undefined) this.#beginGathering(routing);
+    else this.#gathered.calls += 1;
+    const { call, promise } = this.#gathered as Gathered;
     const before = call.appended;
     try {
       if (!this.stage(call, chunk, this.#opener.isReady)) return undefined;
@@ -130,10 +158,28 @@ export class LineRouter {
     }
   }
 
+  #beginGathering(routing: Routing): void {
+    const { promise, resolve, reject } = Promise.withResolvers();
+    const call = new RoutedCall(routing);
+    const gathered = { promise, resolve, reject, call, calls: 1, lingers: true, isPlaced: false };
+    this.#gathered = gathered;
+    // Nobody waits for it if its only call was refused.
+    promise.catch(() => undefined);
+    void this.#linger.over(gathered).then(() => {
+      gathered.lingers = false;
+      this.#placeIfDue();
+    });
+  }
+
+  #placeIfDue(): void {
+    if (this.#writing === undefined && this.#gathered?.lingers === false) this.#placeGathered();
+  }
+
   #placeGathered(): void {
     const gathered = this.#gathered;
     if (gathered === undefined) return;
     this.#gathered = undefined;
+    gathered.isPlaced = true;
     try {
       gathered.resolve(this.submit(gathered.call));
     } catch (error) {
@@ -142,9 +188,14 @@ export class LineRouter {
   }
 
   /** As `RoutedCall.add`, but warns of the first odd line, because a wrong option can make all lines odd. */
-  stage(call: RoutedCall, chunk: Uint8Array | string, isAllowed?: (name: string) => boolean): boolean {
+  stage(
+    call: RoutedCall,
+    chunk: Uint8Array | string,
+    isAllowed?: (name: string) => boolean,
+    firstLine?: number,
+  ): boolean {
     const { routing, oddRecords } = call;
-    if (!call.add(chunk, isAllowed)) return false;
+    if (!call.add(chunk, isAllowed, firstLine)) return false;
     if (call.oddRecords === oddRecords || this.#warned.has(routing.oddStream ?? '')) return true;
     const naming = { ...required(routing.lines.naming, 'routed lines name streams'), takesOdd: false };
     const strict = new RoutedCall({ ...routing, lines: { ...routing.lines, naming, isQuiet: false } });
@@ -171,7 +222,7 @@ export class LineRouter {
       const written = (): void => {
         if (this.#writing !== durable) return;
         this.#writing = undefined;
-        this.#placeGathered();
+        this.#placeIfDue();
       };
       (this.#writing = durable).then(written, written);
       return durable.then(() => appended);
@@ -321,13 +372,6 @@ export class LineRouter {
     this.#warned.add(oddStream);
     warn('MILLRACE_ODD_LINE', `a line went to the stream ${quote(oddStream)}, as will further odd ones: ${reason}`);
   }
-}
-
-function newGathered(routing: Routing): Gathered {
-  const gathered = { call: new RoutedCall(routing), ...Promise.withResolvers() };
-  // Nobody waits for it if its only call was refused.
-  gathered.promise.catch(() => undefined);
-  return gathered;
 }
 
 /** Places the parts of a call in a lane with a WAL, and resolves when they are durable. */

@@ -31,6 +31,8 @@ export const POWERS: Readonly<Record<TimestampUnit, number>> = { s: 3, ms: 0, us
 const TEXT_BYTES_MAX = 200;
 const EARLIEST: number = Date.parse('0000-01-01T00:00:00Z');
 const LATEST: number = Date.parse('9999-12-31T23:59:59.999Z');
+/** Every date has one, and looking for it is far quicker than trying each form. */
+const DIGIT = /\d/;
 const DIGITS = /^(\d{8})(?:(\d\d)(?:(\d\d)(?:(\d\d)(?:\.?(\d{3})|\.(\d+))?)?)?)?$/;
 const NUMBER = /^(-?)(\d+)(?:\.(\d+))?(?:e([+-]?\d{1,3}))?$/i;
 const CLOCK = String.raw`(\d\d):?([0-5]\d)(?::?([0-5]\d|60)(?:[.,](\d+))?)?`;
@@ -54,6 +56,7 @@ export function eventTimeReader(options: EventTimeOptions): ValueReader<number> 
     const text = textOf(json, start, end);
     const number = NUMBER.exec(text);
     if (number !== null) return timeOfNumber(number, options);
+    if (options.isQuiet === true && !DIGIT.test(text)) return FORMS;
     const time = dateOrProblem(text, dateOrder);
     if (typeof time === 'string')
       return options.isQuiet === true ? time : time + orderAdvice(text, dateOrder, names.order);

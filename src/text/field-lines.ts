@@ -78,22 +78,23 @@ function checkChoice(
 
 /**
  * Throws for the first line that is refused, with its number in the chunk, unless `naming.takesOdd` makes it an *odd*
- * line. `streams` gets the name of each record's stream, or `undefined` for an odd line.
+ * line. `streams` gets the name of each record's stream, or `undefined` for an odd line. `first` is the number of the
+ * chunk's first line, and the result is that of the line behind it.
  */
 export function stageFieldLines(
   chunk: Uint8Array | string,
   settings: LineSettings,
   records: StagedRecords,
   streams?: (string | undefined)[],
-): void {
+  first: number = 1,
+): number {
   // Encoding would replace it, and could make two keys equal.
   if (typeof chunk === 'string' && settings.keyField !== undefined && !chunk.isWellFormed()) {
     const index = chunk.split('\n').findIndex((line) => !line.isWellFormed());
-    throw refuse(index + 1, 'the line contains an unpaired surrogate, which UTF-8 cannot encode');
+    throw refuse(first + index, 'the line contains an unpaired surrogate, which UTF-8 cannot encode');
   }
   const { reader, kernel } = readersOf(settings);
   const { naming } = settings;
-  let first = 1;
   for (const lines of piecesOf(bytesIfShort(chunk))) {
     for (let index = 0; index < lines.length;) {
       const { sureEnd, unsureEnd, length } = kernel?.stage(lines, index, records) ?? unsure(index, lines.length);
@@ -110,6 +111,7 @@ export function stageFieldLines(
     }
     first += lines.length;
   }
+  return first;
 }
 
 /**

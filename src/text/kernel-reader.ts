@@ -102,10 +102,14 @@ export class KernelReader {
   /** Adds the streams of the `count` records that `stage` has just staged, with `undefined` for an odd line. */
   noteStreams(count: number, prefix: string, streams: (string | undefined)[]): void {
     const { input, streamRanges } = this.#memory;
+    let name: string | undefined;
     for (let record = 0; record < count; record += 1) {
       const start = streamRanges[2 * record] as number;
-      const end = streamRanges[2 * record + 1] as number;
-      streams.push(start === end ? undefined : streamNameAt(prefix, input, start, end));
+      if (record === 0 || start !== streamRanges[2 * record - 2]) {
+        const end = streamRanges[2 * record + 1] as number;
+        name = start === end ? undefined : streamNameAt(prefix, input, start, end);
+      }
+      streams.push(name);
     }
   }
 

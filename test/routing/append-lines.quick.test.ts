@@ -254,6 +254,17 @@ test('calls that come during a write share frames, but neither a refusal nor the
   assert.deepEqual(await contents(store), expected);
 });
 
+test('long streaks of one stream go on across buffers, frames and a full ring', async (t) => {
+  const store = await openStore(t, { wal: { slotBytes: 1 << 20, slots: 2 } });
+  const lines = Array.from({ length: 12_000 }, (_, n) => line(Math.floor(n / 5_000) % 2, String(n).padEnd(300)));
+  await store.appendLines(tenants(2), BY_TENANT);
+  await store.appendLines(lines.join('\n'), BY_TENANT);
+  assert.deepEqual(await contents(store), {
+    'logs.0': [line(0), ...lines.toSpliced(5_000, 5_000)],
+    'logs.1': [line(1), ...lines.slice(5_000, 10_000)],
+  });
+});
+
 test('a read-only store refuses lines', async (t) => {
   const folder = new StoreFolder(t);
   await (await folder.open()).close();

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { RoutedCall } from '../../src/routing/routed-call.ts';
 import { CliHost } from '../cli/cli-process.ts';
 import { served } from '../server/server-fixture.ts';
 import { warningsOf } from '../support/coded-warnings.ts';
@@ -35,6 +36,29 @@ test('the route stores all lines of a body or none', async (t) => {
   assert.deepEqual(taken.json(), { records: 3, oddRecords: 1 });
   assert.deepEqual(await contents(site.store), { 'logs.a': [line('a')], 'logs.b': [line('b')], odd: ['text'] });
   assert.equal((await site.store.stream('logs.a')).config.retention.maxAge, 86_400_000);
+});
+
+test('the route lets the event loop run while it reads a long body, which stays one call', async (t) => {
+  const site = await served(t);
+  const lines = Array.from({ length: 10_000 }, (_, n) => line(n % 2, n));
+  const seen = { isStaging: false };
+  const { add } = RoutedCall.prototype;
+  const slices = t.mock.method(RoutedCall.prototype, 'add', function (this: RoutedCall, ...given: [Uint8Array]) {
+    assert.equal(seen.isStaging, false);
+    seen.isStaging = true;
+    setImmediate(() => (seen.isStaging = false));
+    return add.apply(this, given);
+  });
+  const refused = await site.ask('POST', ROUTE, { body: [...lines, 'text'].join('\n') });
+  assert.deepEqual([refused.json().details, await site.store.streams()], [{ line: 10_001 }, []]);
+  assert.equal(slices.mock.callCount(), 7);
+  slices.mock.restore();
+  assert.deepEqual((await site.ask('POST', ROUTE, { body: lines.join('\n') })).json().records, 10_000);
+  const { 'logs.1': stored } = await contents(site.store);
+  assert.deepEqual(
+    stored,
+    lines.filter((_, n) => n % 2 === 1),
+  );
 });
 
 async function placeOf(t: TestContext, isRemote: boolean) {

@@ -39,6 +39,14 @@ static int is_quiet(double least_id) {
   return fresh == 0;
 }
 
+/* Writes the draft's entry of `stream_ranges`. */
+static void note_stream(u32 *range) {
+  u32 start = draft.stream_start, bytes = draft.stream_end - start;
+  if (range > stream_ranges && range[-1] - range[-2] == bytes && is_same(input + range[-2], input + start, bytes))
+    start = range[-2];
+  range[0] = start, range[1] = start + bytes;
+}
+
 /*
  * Stages the rows from `line` on in the output, and reports in `staged` where it stopped. `is_open`: that line goes on
  * with a quoted cell. `least_id` is the id of a publisher's next record. Times before `expired` deserve a warning.
@@ -54,7 +62,7 @@ EXPORT("stage") void stage(u32 line, u32 is_open, double least_id, double expire
     if (!is_sure) break;
     if (verdict == RECORD) {
       times[totals.records] = draft.time, ids[totals.records] = draft.id, first_lines[totals.records] = line;
-      stream_ranges[2 * totals.records] = draft.stream_start, stream_ranges[2 * totals.records + 1] = draft.stream_end;
+      note_stream(stream_ranges + 2 * totals.records);
       least_id = (draft.id == draft.id ? draft.id : least_id) + 1;
       totals.records += 1, totals.headers += draft.headers;
       totals.user_bytes += draft.user_bytes, totals.value_bytes += draft.value_bytes;

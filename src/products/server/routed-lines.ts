@@ -3,6 +3,7 @@ import { invalid, isPlainObject } from '../../errors/argument-checks.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import type { AppendLinesOptions, StreamOptions } from '../../index.ts';
 import { NEW_STREAMS_DEFAULT, STREAMS_MAX } from '../../limits/limits.ts';
+import { PAUSES } from '../../routing/options.ts';
 import { LINE_FIELDS } from '../../text/field-lines.ts';
 import { decoded } from '../lines/input-decoder.ts';
 import { ITEMS_MAX, tooMany } from '../lines/record-collector.ts';
@@ -16,7 +17,7 @@ const NEWLINE = 10;
 export async function appendRoutedLines(exchange: Exchange): Promise<void> {
   if (mediaTypeOf(exchange).startsWith('multipart/'))
     throw badRequest(415, 'a form is not taken: send the file as the body, as with curl --data-binary @file');
-  const options = optionsOf(exchange);
+  const options = { ...optionsOf(exchange), [PAUSES]: true };
   const maxBytes = atomicBytesMax(exchange);
   const appended = await withBody(
     exchange,
@@ -67,7 +68,7 @@ function settingsIn(text: string): StreamOptions {
   throw invalid('query parameter ifNew must be a JSON object, such as {"retention":{"maxAge":"30d"}}');
 }
 
-/** The lines are staged without a pause, and the size of a body says little about how many it has. */
+/** Each staged line takes memory, and the size of a body says little about how many it has. */
 function checkLineCount(body: Buffer): void {
   if (body.length <= ITEMS_MAX) return;
   for (let lines = 0, at = 0; at < body.length; at = body.indexOf(NEWLINE, at) + 1 || body.length)

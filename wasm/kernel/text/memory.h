@@ -39,7 +39,10 @@ AREA(u32, ranges, 2 * INPUT_BYTES)
 AREA(double, times, ROWS)
 AREA(double, ids, ROWS)
 AREA(u32, first_lines, ROWS)
-/* For each staged record: where in the input the value of its stream field starts and ends. It is empty if odd. */
+/*
+ * For each staged record: where in the input the value of its stream field starts and ends. The range is empty for an
+ * odd line, and is that of the previous record if their values are equal.
+ */
 AREA(u32, stream_ranges, 2 * ROWS)
 /* For each record to write, which also has its `times`. Starts count from the input's, and a length of -1 is null. */
 AREA(double, offsets, ROWS)
