@@ -30,12 +30,6 @@ export interface AppendLinesOptions extends LineRouting, AppendControl {
   readonly maxNewStreams?: number | undefined;
 }
 
-/**
- * The key of an option of `store.appendLines` for the server. With it, the event loop runs while a long chunk of bytes
- * is staged. The caller must leave those bytes alone, and later calls may overtake this one.
- */
-export const PAUSES: unique symbol = Symbol('pauses');
-
 /** The options of `store.destination`. */
 export interface DestinationOptions extends LineRouting {
   /** As in `LineRouting`, but required, so that no line can end the logging. */

@@ -38,8 +38,9 @@ import { KIB, MIB } from '../limits/limits.ts';
 import type { ValueInput } from '../record/record-input.ts';
 import { snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamContext } from '../stream/context.ts';
+import { PAUSES } from '../text/field-lines.ts';
 import { Linger } from './linger.ts';
-import { type AppendLinesOptions, CallOptions, PAUSES, type Routing } from './options.ts';
+import { type AppendLinesOptions, CallOptions, type Routing } from './options.ts';
 import { PartOpener, type RoutedStreams } from './part-opener.ts';
 import { type AppendedLines, type OpenStream, type Part, RoutedCall } from './routed-call.ts';
 
@@ -119,7 +120,7 @@ export class LineRouter {
     for (let start = 0, end; start < bytes.length; start = end) {
       end = bytes.indexOf(NEWLINE, start + SLICE_BYTES) + 1 || bytes.length;
       this.stage(call, bytes.subarray(start, end), undefined, call.nextLine);
-      await new Promise((resolve) => setImmediate(resolve));
+      await new Promise<void>((resolve) => setImmediate(resolve));
       throwIfAborted(call.signal);
       this.context.check();
     }

@@ -28,6 +28,12 @@ export interface LineFields {
 
 export const LINE_FIELDS: readonly (keyof LineFields)[] = ['keyField', 'timestampField', 'timestampUnit', 'dateOrder'];
 
+/**
+ * The key of an option of `store.appendLines` for the server. With it, the event loop runs while a long chunk of bytes
+ * is staged. The caller must leave those bytes alone, and later calls may overtake this one.
+ */
+export const PAUSES: unique symbol = Symbol('pauses');
+
 export type LineSettings = LineFields & Pick<ReaderOptions, 'maxRecordBytes' | 'naming' | 'isQuiet'>;
 
 interface Readers {

@@ -42,7 +42,7 @@ test('the route lets the event loop run while it reads a long body, which stays 
   const site = await served(t);
   const lines = Array.from({ length: 10_000 }, (_, n) => line(n % 2, n));
   const seen = { isStaging: false };
-  const { add } = RoutedCall.prototype;
+  const add = Reflect.get(RoutedCall.prototype, 'add');
   const slices = t.mock.method(RoutedCall.prototype, 'add', function (this: RoutedCall, ...given: [Uint8Array]) {
     assert.equal(seen.isStaging, false);
     seen.isStaging = true;
