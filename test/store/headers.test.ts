@@ -95,7 +95,7 @@ suite('headers', () => {
   };
   const merged = Object.entries(MODES).flatMap(([mode, options]) => [
     { mode, options, compression: 'lz4' as const, versions: [2, 2, 2, 2] },
-    { mode, options, compression: 'zstd' as const, versions: [3] },
+    { mode, options, compression: 'zstd' as const, versions: [3, 4] },
   ]);
   for (const { mode, options, compression, versions } of merged) {
     test(`survive a merge of small and large chunks, a backup and a restore (${mode}, ${compression})`, async (t) => {
