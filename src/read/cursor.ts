@@ -28,7 +28,8 @@
  * - A truncation reaches the coordinator only with its flush. Until then the runs still list the removed offsets, which
  *   are called *void* and are never delivered.
  * - A truncation of records that the read has delivered fails the read, because other records may take their offsets.
- *   If a filter has dropped them all, the read goes back instead.
+ *   If it removes only records that a filter has dropped, a forward read goes back to its offset instead. That needs
+ *   this process to know the offset (`truncations.ts`), and a caller that does not set `PlaceWatch.storesPlace`.
  * - The place is told only when the caller has every match before it.
  *
  * Runs may have *gaps*, which are offsets without records, as after key compaction. A run covers [`firstOffset`,
@@ -135,15 +136,16 @@ export interface ReadPlace {
   readonly next: number;
   /** In a forward read of a stream, no record that was passed has a higher epoch. */
   readonly epoch: number;
-  /** The work spent so far on records that did not match, as `ReadFilter.passedBytes` counts it. */
+  /** The bytes read so far that did not match, plus an estimate in bytes of the other work of passing records. */
   readonly passedBytes: number;
 }
 
 /** For a caller that keeps the place of a read, as the HTTP server and `consume` do. */
 export interface PlaceWatch {
   /**
-   * A filtered read calls this at its start and as it moves, unless it has yet to find a start by time. If it returns
-   * true, the read ends there. The HTTP server bounds the work for one page this way.
+   * A filtered read calls this at its start and as it moves, but not while it holds matches back, has a truncation to
+   * handle or has yet to find a start by time. If it returns true, the read ends there. The HTTP server bounds the work
+   * for one page this way.
    */
   readonly looked: (place: ReadPlace) => unknown;
   /**
@@ -151,7 +153,10 @@ export interface PlaceWatch {
    * stored offset otherwise assumes that they have returned the record just before it.
    */
   readonly returnedEnd?: number | undefined;
-  /** Whether the caller stores the place. The start, and each record that is passed, then count as delivered. */
+  /**
+   * Whether the caller stores the place. A truncation below the place then fails the read, and a trim that overtakes it
+   * is reported even before its first match.
+   */
   readonly storesPlace?: boolean;
 }
 
@@ -413,7 +418,7 @@ class Forward {
   #matchedEnd: number;
   /**
    * After the first record, a trim that overtakes the read is reported. Before it, the read silently starts at the
-   * oldest record left, unless its start is `exact`.
+   * oldest record left, unless its start is `exact` or its caller stores the place.
    */
   #hasDelivered: boolean = false;
   /** The place with which the caller's `onCaughtUp` was last called, or -1 if it is due at any place. */
@@ -445,7 +450,7 @@ class Forward {
 
   /**
    * Goes back to `truncatedAt` if the cursor has passed it. Returns whether `target.endsAt` says that the stream ends
-   * here, and the read has nothing to do at the end.
+   * here. A read with `follow` or `onCaughtUp` does not take this shortcut.
    */
   endsHere(truncatedAt: number): boolean {
     const { options, target } = this.#cursor;
@@ -718,9 +723,10 @@ class Backward {
 }
 
 /**
- * The latest matches of a follower with a filter. The last batch before the end of the stream must have `caughtUp` set,
- * but the cursor only knows that a batch is the last once it has read on to the end without another match. So each
- * batch waits here until the cursor finds the end or the next match, or has made a short scan that found neither.
+ * The latest matches of a follower with a filter. The last batch before the end of the stream should have `caughtUp`
+ * set, but the cursor only knows that a batch is the last once it has read on to the end without another match. So each
+ * batch waits here until the cursor finds the end or the next match. After a short scan that found neither, the batch
+ * is delivered without `caughtUp`.
  * Meanwhile `Forward.from` is ahead of the caller, who has only the matches below this batch.
  */
 class HeldBatch {
@@ -740,7 +746,8 @@ class HeldBatch {
 
   /**
    * Called after each move of the cursor, with the matches that it found. New matches release the held batch and take
-   * its place. Nothing stays held if the read has caught up or reached its end, or if the cursor says `mustRelease`.
+   * its place. Nothing stays held if the read has caught up or reached its end, if the short scan is over, or if the
+   * cursor says `mustRelease`.
    */
   *step(matches: RecordBatch | undefined, mustRelease: boolean): Steps<RecordBatch> {
     if (matches !== undefined) {

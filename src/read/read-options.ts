@@ -68,7 +68,7 @@ export interface ReadOptions extends FilterOptions {
    * Called and awaited each time that the caller has handled every record and the read has found no more, and once at
    * the start if there is nothing to read. `next` is how far the read has looked: the offset at which it goes on. With
    * a filter it is called again as that moves, even without a match, so a consumer stores `next - 1` here unless `next`
-   * is 0. What it throws ends the reading. Not with `reverse`.
+   * is 0. It is not called when `limit` or `to` ends the read. What it throws ends the reading. Not with `reverse`.
    */
   readonly onCaughtUp?: (next: number) => unknown;
   /** Ends the reading with `ERR_MILLRACE_ABORTED`. */

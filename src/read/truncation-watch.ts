@@ -13,10 +13,11 @@ export class TruncationWatch {
   readonly #source: Source;
   readonly #streamId: number;
   /**
-   * The offset and epoch of the last record that the reader passed. At first it is the offset just before the start.
+   * The offset and epoch of the last record that the reader passed. At first, and after `skipped`, it is the offset
+   * just before the one at which the reader stands.
    */
   #last: { readonly offset: number; readonly epoch: number };
-  /** Whether `#last.epoch` is the record's own epoch. Otherwise it is the stream's, and the record's may be lower. */
+  /** Whether `#last.epoch` is the record's own epoch. Otherwise it is a bound, and the record's may be lower. */
   #isGiven = false;
 
   /** `start` has the offset at which the reader starts, and the stream's epoch when that offset was chosen. */

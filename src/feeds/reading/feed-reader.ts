@@ -42,7 +42,10 @@ export interface ReadFeed extends ToldFeed {
   storedPosition(reference: string): Promise<number | undefined>;
   /** Called as the reader moves. All positions below `nextPosition` are then known to exist. */
   reached(nextPosition: number): void;
-  /** Told the place of a filtered read at its start and after each window. Every gap before it has been reported. */
+  /**
+   * Told the place of a filtered read at its start, and after each window unless the read has reached its `limit` or
+   * was stopped there. The caller's `skipped` has by then had the gaps before the place.
+   */
   readonly looked?: PlaceWatch['looked'] | undefined;
 }
 
@@ -81,10 +84,10 @@ class FeedCursor {
   #size: WindowSize;
   #position = 0;
   #left: number;
-  /** The work spent on records that the filter has rejected, in the units of `RECORD_COST`. */
+  /** The bytes of the records that the filter has rejected, plus `SLOT_COST` for each slot that was planned. */
   #passedBytes = 0;
   #hasGivenUp = false;
-  /** The position with which the caller's `onCaughtUp` was last called. */
+  /** The position with which the caller's `onCaughtUp` was last called, or -1 before the first call. */
   #toldPosition = -1;
   #watch: IndexWatch | undefined;
 
