@@ -204,6 +204,20 @@ test('a backward page, and one that has not found its start, tell where the next
   }
 });
 
+test('a filtered page is refused if its records are truncated while it is read', async (t) => {
+  const { client, stream } = await setUp(t, '0101');
+  const read = stream.readWatched.bind(stream);
+  t.mock.method(stream, 'readWatched', async function* (...call: Parameters<typeof read>) {
+    for await (const batch of read(...call)) {
+      yield batch;
+      await stream.truncate({ after: 1 });
+      await stream.appendMany(records('100'));
+    }
+  });
+  const { status, text } = await client.get(`${STREAM}/records?where=n=1`);
+  assert.deepEqual([status, text.includes('ERR_MILLRACE_STREAM_TRUNCATED')], [409, true]);
+});
+
 test('a follower is told its place during a long scan', async (t) => {
   const { client, stream } = await setUp(t, '');
   for (let part = 0; part < 12; part += 1) await stream.appendMany(Array<string>(10).fill('x'.repeat(100_000)));

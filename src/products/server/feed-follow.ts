@@ -138,13 +138,14 @@ function gapEvents(gaps: Gap[], position: number): string {
 
 function eventsOf(records: readonly FeedRecord[], gaps: Gap[], ids: Ids): string {
   const end = endOfId(undefined, ids.now);
+  const last = records.at(-1);
   let events = '';
   for (const record of records) {
     if (gaps.length > 0) events += gapEvents(gaps, record.position);
     const line = feedLineOf(record);
     const evidence = `.${fingerprintOf(record.timestamp, line)}`;
     events += `id: ${record.position}:${ids.token}${evidence}${end}\ndata: ${line}\n\n`;
-    if (record === records.at(-1)) ids.lastSent = { place: record.position, evidence };
+    if (record === last) ids.lastSent = { place: record.position, evidence };
   }
   return events;
 }

@@ -42,9 +42,7 @@ export class FilteredPage {
   /** `headers` is called once the page has been read. */
   async send(exchange: Exchange, source: PageSource, limit: number, headers: () => object | undefined): Promise<void> {
     await this.#read(source, limit).catch((error: unknown) => {
-      // The next page gets the error as its status. Only a backward one would not notice a trim.
-      const isLost = this.#range.reverse === true && isMillraceError(error, 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE');
-      if (this.#texts.length === 0 || !isMillraceError(error) || isLost) throw error;
+      if (this.#texts.length === 0 || !this.#comesAgain(error)) throw error;
       this.#hasMore = true;
     });
     const own = { 'millrace-more': String(this.#hasMore), 'millrace-next': this.#nextQuery() };
@@ -52,6 +50,15 @@ export class FilteredPage {
     if (!exchange.begin(LINES_MEDIA_TYPE, { ...own, 'content-length': String(this.#bytes), ...headers() })) return;
     for (let text = this.#texts.shift(); text !== undefined; text = this.#texts.shift()) await exchange.write(text);
     exchange.response.end();
+  }
+
+  /**
+   * Whether the error may be left to the next page, which then gets it as its status. That page would not notice a
+   * truncation of this one's records, nor a trim if it reads backwards.
+   */
+  #comesAgain(error: unknown): boolean {
+    if (!isMillraceError(error) || error.code === 'ERR_MILLRACE_STREAM_TRUNCATED') return false;
+    return this.#range.reverse !== true || error.code !== 'ERR_MILLRACE_OFFSET_OUT_OF_RANGE';
   }
 
   /** One record beyond the limit is read too, to learn whether more follow. */

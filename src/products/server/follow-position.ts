@@ -54,12 +54,15 @@ export class FollowPosition {
   #lastSent: LastSent | undefined;
   readonly #since: number | undefined;
   readonly #now: number | undefined;
+  /** The end of each id that names no `#lastSent`. */
+  readonly #end: string;
 
   constructor({ asked, lastId, token, takesTime, now }: FollowRequest) {
     const { place: offset, time } = lastId;
     this.token = lastId.token ?? token;
     this.#lastSent = lastId.lastSent;
     this.#now = now;
+    this.#end = endOfId(undefined, now);
     this.consumer = typeof asked === 'object' && 'reference' in asked ? asked.reference : undefined;
     this.#isChosen = typeof asked !== 'number' && !/^\d/.test(offset ?? '');
     // `first` is found again, wherever it is by now.
@@ -112,14 +115,14 @@ export class FollowPosition {
   /** The id of the next record to be sent, whose data is `line`. */
   idOf(batch: RecordBatch, index: number, line: string): string {
     const place = batch.offset(index);
-    if (this.history === undefined) return `${place}${endOfId(undefined, this.#now)}`;
+    if (this.history === undefined) return `${place}${this.#end}`;
     const timestamp = batch.timestamp(index);
     this.#ceiling = Math.max(this.#ceiling, timestamp);
     // No record lies below offset 0, and those below a start by time are earlier than the first that is sent.
     const below = (this.#next ?? 0) === 0 ? -Infinity : (this.#knownEvidence()?.ceiling ?? Infinity);
     const suffix = suffixOf({ last: fingerprintOf(timestamp, line), ceiling: Math.max(below, this.#ceiling) });
     if (index === batch.length - 1) this.#lastSent = { place, evidence: suffix };
-    return `${place}:${this.history.tokenAt(batch.epoch(index))}${suffix}${endOfId(undefined, this.#now)}`;
+    return `${place}:${this.history.tokenAt(batch.epoch(index))}${suffix}${this.#end}`;
   }
 
   /** For `PlaceEvents`. */
@@ -132,7 +135,7 @@ export class FollowPosition {
   eventsAt({ next, epoch }: ReadPlace, evidence: string): string {
     const place = next - 1;
     this.delivered();
-    if (this.history === undefined) return `id: ${place}${endOfId(undefined, this.#now)}\n\n`;
+    if (this.history === undefined) return `id: ${place}${this.#end}\n\n`;
     const sent = this.#lastSent ?? { place: (this.#next ?? Infinity) - 1, evidence: this.#startEvidence() };
     // This place is the earliest one after a start by time, and after a truncation below the start.
     this.#lastSent = sent.place < place ? sent : { place, evidence };
