@@ -1254,6 +1254,14 @@ suite('dashboard: the search across streams', { skip: reason }, () => {
     await expectFound(page, range(0, 10));
   });
 
+  test('an address that was cut short offers no More, and Search starts again with its filters', async (t) => {
+    const { page } = await searching(t, 6, '?where=level>=50&after=1799');
+    await page.waitForSelector('#search-notice:has-text("1799")');
+    assert.ok(await page.isHidden('#search-results'));
+    await searchAll(page, {});
+    await expectFound(page, [0, 3]);
+  });
+
   test('a refusal stands at its field, and the server takes each example of the help', async (t) => {
     const { page, client } = await searching(t, 6, '?where=level>=50');
     await expectFound(page, [0, 3]);

@@ -180,7 +180,7 @@ function showFailure(error) {
   }
   (input?.closest('.browse') ?? byId('search-filters')).after(notice);
   setNote(notice, text);
-  if (input === undefined) return;
-  byId('search-results').hidden = true;
-  if (form.contains(document.activeElement)) input.focus();
+  // More would only be refused again.
+  if (error?.status === 400) byId('search-results').hidden = true;
+  if (form.contains(document.activeElement)) input?.focus();
 }
