@@ -10,8 +10,8 @@
  * A call goes like this:
  * 1. Its lines are checked and staged before it returns, except for the server's long bodies (`PAUSES`).
  * 2. If no call waits and all of its streams are open, its parts are placed in the lane at once. But while the WAL
- *    writes an earlier call, such calls *gather* into one, which is placed when that write has ended and no more calls
- *    are expected (`linger.ts`). Their streams then share frames, whose number decides the cost of all later work.
+ *    writes an earlier call, such calls *gather* into one, which is placed when that write has ended. Their
+ *    streams then share frames.
  * 3. Otherwise it waits for a *round*, which opens the streams of all waiting calls together (`part-opener.ts`), and
  *    then places the calls in order.
  * 4. With a WAL, the call is answered when its last part is durable. Without one, the commit may find that a stream
@@ -39,7 +39,6 @@ import type { ValueInput } from '../record/record-input.ts';
 import { snapshotValue } from '../record/record-snapshot.ts';
 import type { StreamContext } from '../stream/context.ts';
 import { PAUSES } from '../text/field-lines.ts';
-import { Linger } from './linger.ts';
 import { type AppendLinesOptions, CallOptions, type Routing } from './options.ts';
 import { PartOpener, type RoutedStreams } from './part-opener.ts';
 import { type AppendedLines, type OpenStream, type Part, RoutedCall } from './routed-call.ts';
@@ -53,9 +52,6 @@ interface Unfinished extends Omit<PromiseWithResolvers<unknown>, 'promise'> {
 /** Calls that have become one. */
 interface Gathered extends PromiseWithResolvers<unknown> {
   readonly call: RoutedCall;
-  calls: number;
-  lingers: boolean;
-  isPlaced: boolean;
 }
 
 /** Gathered calls are placed at this size without waiting any longer. */
@@ -75,7 +71,6 @@ export class LineRouter {
   readonly context: StreamContext;
   readonly buffers: Set<LineBuffer> = new Set();
   readonly #opener: PartOpener;
-  readonly #linger: Linger;
   readonly #options = new CallOptions();
   /** In the order in which they were made. */
   readonly #calls = new Map<RoutedCall, Unfinished>();
@@ -94,7 +89,6 @@ export class LineRouter {
 
   constructor(context: StreamContext, streams: RoutedStreams) {
     this.context = context;
-    this.#linger = new Linger(context.timers);
     this.#opener = new PartOpener(context, streams, {
       isWaiting: (call) => this.#calls.has(call),
       odd: (call, reason) => this.#warn(call.routing, reason),
@@ -139,15 +133,12 @@ export class LineRouter {
 
   /** Returns `undefined` if the lines cannot gather, because they are many or could not be placed at once. */
   #gather(routing: Routing, chunk: Uint8Array | string): Promise<AppendedLines> | undefined {
-    if (this.#writing === undefined && this.#gathered === undefined) return undefined;
-    if (this.#isInRounds || this.context.writer().hasQueue) return undefined;
+    if (this.#writing === undefined || this.#isInRounds || this.context.writer().hasQueue) return undefined;
     // A chunk of the wrong type is refused as it is staged.
     if (((chunk as typeof chunk | null)?.length ?? 0) >= GATHERED_BYTES_MAX) return undefined;
     if (this.#gathered?.call.routing !== routing) this.#placeGathered();
     if (this.#isInRounds) return undefined;
-    if (this.#gathered === undefined) this.#beginGathering(routing);
-    else this.#gathered.calls += 1;
-    const { call, promise } = this.#gathered as Gathered;
+    const { call, promise } = (this.#gathered ??= newGathered(routing));
     const before = call.appended;
     try {
       if (!this.stage(call, chunk, this.#opener.isReady)) return undefined;
@@ -159,28 +150,10 @@ export class LineRouter {
     }
   }
 
-  #beginGathering(routing: Routing): void {
-    const { promise, resolve, reject } = Promise.withResolvers();
-    const call = new RoutedCall(routing);
-    const gathered = { promise, resolve, reject, call, calls: 1, lingers: true, isPlaced: false };
-    this.#gathered = gathered;
-    // Nobody waits for it if its only call was refused.
-    promise.catch(() => undefined);
-    void this.#linger.over(gathered).then(() => {
-      gathered.lingers = false;
-      this.#placeIfDue();
-    });
-  }
-
-  #placeIfDue(): void {
-    if (this.#writing === undefined && this.#gathered?.lingers === false) this.#placeGathered();
-  }
-
   #placeGathered(): void {
     const gathered = this.#gathered;
     if (gathered === undefined) return;
     this.#gathered = undefined;
-    gathered.isPlaced = true;
     try {
       gathered.resolve(this.submit(gathered.call));
     } catch (error) {
@@ -223,7 +196,7 @@ export class LineRouter {
       const written = (): void => {
         if (this.#writing !== durable) return;
         this.#writing = undefined;
-        this.#placeIfDue();
+        this.#placeGathered();
       };
       (this.#writing = durable).then(written, written);
       return durable.then(() => appended);
@@ -373,6 +346,13 @@ export class LineRouter {
     this.#warned.add(oddStream);
     warn('MILLRACE_ODD_LINE', `a line went to the stream ${quote(oddStream)}, as will further odd ones: ${reason}`);
   }
+}
+
+function newGathered(routing: Routing): Gathered {
+  const { promise, resolve, reject } = Promise.withResolvers();
+  // Nobody waits for it if its only call was refused.
+  promise.catch(() => undefined);
+  return { promise, resolve, reject, call: new RoutedCall(routing) };
 }
 
 /** Places the parts of a call in a lane with a WAL, and resolves when they are durable. */
