@@ -37,9 +37,17 @@ export interface RewriteJob {
   readonly tombstoneRetention: number;
   /** By stream id, how long key compaction keeps tombstones, for the streams that override `tombstoneRetention`. */
   readonly streamRetentions?: ReadonlyMap<number, number>;
-  /** By object key, the commit times of the compacted inputs with tombstones, whose age counts from that time. */
+  /**
+   * By object key, the commit times of the inputs in which an earlier key compaction has left tombstones. Such a
+   * tombstone's age counts from its input's commit time, unless an earlier rewrite has stored an older date in its
+   * frame.
+   */
   readonly compactedAt: ReadonlyMap<string, number>;
-  /** The keys of the inputs whose chunks are packed and have Bloom filters, as far as they can. Default none. */
+  /**
+   * The keys of the inputs that an earlier job has already packed (stored as columns compressed with zstd), adding
+   * Bloom filters where possible. This job can therefore copy their large, unchanged chunks as they are stored. Default
+   * none.
+   */
   readonly packedKeys?: ReadonlySet<string>;
   /** The limit on the bytes that the job reads per second. */
   readonly bytesPerSecond: number;

@@ -4,8 +4,9 @@
  * taken apart into frames, filtered, and built again. A record's *ordinal* is its number among the stream's records
  * whose keys the job compares.
  *
- * A packed chunk that is copied keeps its Bloom filter, which follows in a later chunk of its parent. If the output is
- * packed and the chunk's object is not marked as having filters, the chunk is unpacked to build a new filter instead.
+ * A packed chunk that is copied keeps its Bloom filter, if it has one, which follows in a later chunk of its parent. If
+ * the output is packed and the chunk's object is not marked as having filters, the chunk is unpacked to build a new
+ * filter instead.
  *
  * Small chunks are decompressed, joined and compressed as one, so that bytes which repeat between them are compressed
  * too. A small packed chunk counts as large if its parent is the only one with readable offsets. Rejected designs:
