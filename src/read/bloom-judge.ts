@@ -15,7 +15,7 @@ import type { ReadFilter } from './read-filter.ts';
 const LIST_TERMS_MAX = 256;
 /** The most offsets that a judge remembers, for a feed that comes back to the same runs with each window. */
 const KEPT_OFFSETS_MAX: number = 2 ** 17;
-/** To remember a Bloom chunk counts as this many offsets. */
+/** Each remembered Bloom chunk counts as this many further offsets towards `KEPT_OFFSETS_MAX`. */
 const KEPT_CHUNK_COST = 16;
 
 const judges = new WeakMap<ReadFilter, BloomJudge | undefined>();
@@ -28,7 +28,7 @@ export function skippingFilter(run: FoundRun, filter: ReadFilter | undefined): R
 
 export class BloomJudge {
   readonly #filter: ReadFilter;
-  /** A chunk with a match has a term of each list. */
+  /** Lists of *terms*, which are hashes of keys or strings. A chunk with a match has at least one term of each list. */
   readonly #lists: readonly (readonly number[])[];
   /** What the latest Bloom chunks exclude, by the key of their object and their index. The oldest comes first. */
   readonly #kept = new Map<string, Excluded>();
@@ -63,8 +63,8 @@ export class BloomJudge {
   }
 
   /**
-   * Divides a part into *stages*, in the order of reading. The chunks of a stage have their filters in one Bloom chunk,
-   * which is read only when the stage is asked for. Chunks outside the filter's times need no Bloom chunk.
+   * Divides a part into *stages*, in the order of reading. Each stage needs at most one Bloom chunk, which is read only
+   * when the stage is asked for. Chunks outside the filter's times need no Bloom chunk.
    */
   async *stages(index: ChunkIndex, part: ScanPart): AsyncGenerator<ScanPart, undefined> {
     const { footer } = index.reader;

@@ -70,7 +70,10 @@ import type { StoredRange } from './stream-info.ts';
 import { ReadFilter } from './read-filter.ts';
 import type { Watcher } from './watcher.ts';
 
-/** How many bytes a read takes from the memtable or from a segment at once. */
+/**
+ * How many bytes a read takes from the memtable or from a segment at once. A scan in which a filter may skip chunks
+ * chooses its own sizes instead (`plan.ts`), whichever of the sizes here it is given.
+ */
 const READ_BYTES: number = MIB;
 /**
  * A short read takes only this many bytes at once. When 64 clients each read 100 records, the 99th percentile of their
@@ -175,7 +178,10 @@ export interface CursorTarget {
    * Present if a consumer reads. It tells the consumer of tombstones that key compaction removed before it read them.
    */
   readonly expired?: ExpiredTombstones;
-  /** How many bytes a forward read takes at once, a multiple of 8. By default it is less for a short read. */
+  /**
+   * How many bytes a forward read takes at once, a multiple of 8. The default is `READ_BYTES`, or `READ_BYTES_FEW` for
+   * a short read. A scan in which a filter may skip chunks chooses its own sizes.
+   */
   readonly readBytes?: number;
 }
 
@@ -529,8 +535,8 @@ class Forward {
       const { from } = this;
       if (run.endOffset <= from) return;
       const isPlain = isReadAsUnfiltered(run, filter);
-      // If the filter skips none of its chunks, the run is scanned without an end. Each batch then ends where its chunk
-      // does, even in a gap beyond `to`. `movePast` drops the records from `to` on.
+      // If the filter's times skip none of its chunks, the run is scanned without an end. Each batch then ends where
+      // its chunk does, even in a gap beyond `to`. `movePast` drops the records from `to` on.
       const to = isPlain ? Infinity : this.to;
       const batches =
         (options.follow === true && isPlain ? source.watcher?.scan(run, from, prefetch) : undefined) ??

@@ -51,7 +51,10 @@ export const WINDOW_RUNS = 32;
 export const WINDOW_BYTES: number = 4 * MIB;
 /** The most runs that all readers of a store fetch ahead at once. Beyond that, each reads only the run it is in. */
 export const FETCHES_MAX = 128;
-/** Once a backward scan has taken this many bytes, it sends each request while the previous one is consumed. */
+/**
+ * Once a backward scan without a filter has taken this many bytes, it sends each request while the previous one is
+ * consumed.
+ */
 const READ_AHEAD_FROM: number = 256 * KIB;
 /**
  * Skipping a run unread takes time too, so it counts as reading this many bytes that did not match. The caller of a
@@ -81,7 +84,10 @@ interface ScanOptions {
   readonly filter?: ReadFilter | undefined;
   /** If given, batches are decoded into these buffers, so each is valid only until the next one is asked for. */
   readonly memory?: BatchMemory | undefined;
-  /** The size of a request, by default 1 MiB. Backwards, requests grow from this size, by default from one chunk. */
+  /**
+   * The size of a request, by default and at most 1 MiB. Backwards, requests grow from this size, by default from one
+   * chunk. The scan ignores it if it reads the run whole, or if `filter` may skip chunks of the run.
+   */
   readonly readBytes?: number;
   readonly prefetch?: Prefetch | undefined;
 }
@@ -105,7 +111,10 @@ export class Fetcher {
     this.#storeId = storeId;
   }
 
-  /** The batches with the run's records from `from` on, one for each chunk. */
+  /**
+   * The batches with the run's records from `from` on, one for each chunk that is decoded. With a filter, empty batches
+   * stand for what was skipped.
+   */
   scan(run: FoundRun, from: number, options: ScanOptions = {}): AsyncGenerator<RecordBatch> {
     const part = partOf(run, from, options);
     return this.#scan(part, options.prefetch?.take(run, part.readBytes));
@@ -215,7 +224,7 @@ export class Fetcher {
           if (reading === undefined) yield* passed(part, span, 0);
           let chunks = (await reading) ?? [];
           let { excluded } = stage;
-          // A run that is read whole brings its Bloom chunk along.
+          // A run that is read whole brings its Bloom chunks along, if it has any.
           if (index === undefined && judge !== undefined) excluded = judge.excludedBy((chunks = [...chunks]));
           for (const chunk of reverse ? [...chunks].reverse() : chunks) {
             const { header } = chunk;
@@ -247,7 +256,10 @@ export class Fetcher {
     }
   }
 
-  /** Sends the request of each step when the scan reaches the step, or in a long backward scan one step earlier. */
+  /**
+   * Sends the request of each step when the scan reaches the step, or one step earlier in a long backward scan without
+   * a filter.
+   */
   *#started(part: ScanPart, steps: Iterable<Step>, fetched: Promise<Uint8Array> | undefined): Generator<StartedStep> {
     const started: StartedStep[] = [];
     let takenBytes = part.readBytes;

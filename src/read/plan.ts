@@ -3,8 +3,8 @@
  * Scans in both directions, point reads and feeds all find their chunks here.
  *
  * A small run is read whole. In a larger one, the footer says which chunks are needed. A filter by time (`since` and
- * `until`) skips whole runs by the time bounds that the coordinator has of them, and chunks by the footer. A filter
- * by key or string also skips the chunks that their Bloom filters exclude (`bloom-judge.ts`).
+ * `until`) skips whole runs by the time bounds that the coordinator has of them, and chunks by the footer. A filter by
+ * `key`, or by strings in `where`, also skips the packed chunks that their Bloom filters exclude (`bloom-judge.ts`).
  */
 import type { FoundRun } from '../coordinator/coordinator.ts';
 import { KIB, MIB } from '../limits/limits.ts';
@@ -15,9 +15,9 @@ import type { SegmentReader } from '../segment/reader.ts';
 import type { ReadFilter } from './read-filter.ts';
 
 /**
- * A run up to this size is read whole, because reading the footer to find the wanted chunks would take longer than
- * reading the unwanted ones. The size is larger in a bucket, where the footer takes two slow requests: one for the
- * object's size and one for its last bytes.
+ * A run up to this size is normally read whole (see `needsIndex`), because reading the footer to find the wanted chunks
+ * would take longer than reading the unwanted ones. The size is larger in a bucket, where the footer takes two slow
+ * requests: one for the object's size and one for its last bytes.
  */
 const WHOLE_RUN_BYTES: Readonly<Record<Place, number>> = { directory: 32 * KIB, bucket: 512 * KIB };
 /**
@@ -32,8 +32,8 @@ export const SHORT_READ_BYTES: number = 64 * KIB;
 /** The most bytes in one request, unless a single chunk is larger. */
 export const REQUEST_BYTES_MAX: number = MIB;
 /**
- * The size of the first request in a run that a filter by time wants only partly. It is small because the reader may
- * want few records.
+ * The size of the first request of a scan in which a filter may skip chunks, by their times or their Bloom filters. It
+ * is small because the reader may want few records.
  */
 const FILTERED_BYTES_FIRST: number = 64 * KIB;
 /** The most chunks that a scan reads or skips at once. The event loop is blocked while `steps` examines them. */
@@ -307,9 +307,10 @@ export class ChunkIndex {
   }
 
   /**
-   * Whether the chunk is not `excluded`, and may hold records in the filter's times. Unless its exact bounds are known,
-   * they are estimated. The footer has the run's latest timestamp up to each chunk, which is the upper bound. It also
-   * has the run's *lateness*: how much earlier than a record of an earlier chunk any record can be. The latest
+   * Whether the chunk must be read: it may hold records in the filter's times and is not `excluded`, or it reaches the
+   * time at which the read starts (`filter.sought`). A Bloom chunk is never needed here. Unless its exact bounds are
+   * known, they are estimated. The footer has the run's latest timestamp up to each chunk, which is the upper bound. It
+   * also has the run's *lateness*: how much earlier than a record of an earlier chunk any record can be. The latest
    * timestamp before this chunk, less that delay, is the lower bound.
    *
    * Storing both bounds of each chunk in the footer would skip more chunks of runs that are out of time order, but

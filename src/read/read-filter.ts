@@ -70,7 +70,10 @@ export class ReadFilter {
    * skipped.
    */
   sought: number = Infinity;
-  /** The bytes that were read and did not match, plus a fixed amount for each run that was skipped unread. */
+  /**
+   * The bytes that were read and did not match, including those of Bloom chunks, plus a fixed amount for each run that
+   * was skipped unread.
+   */
   passedBytes: number = 0;
   /** Whether the filter looks at keys or values, and not only at times. */
   readonly isByContent: boolean;

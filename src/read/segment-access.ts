@@ -115,8 +115,7 @@ export class SegmentAccess extends Fetcher {
 
   /**
    * Returns the chunk that holds the run's tracking. A *snapshot*, which has the stream's whole tracking, is the run's
-   * first chunk. A run that has only changes to the tracking stores them in its last chunk that is no Bloom
-   * chunk.
+   * first chunk. A run that has only changes to the tracking stores them in its last chunk that is not a Bloom chunk.
    */
   async trackingChunk(run: FoundRun): Promise<StoredChunk> {
     try {
