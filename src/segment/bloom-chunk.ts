@@ -16,7 +16,7 @@ const BLOOM_HEADER_BYTES = 10;
 
 /**
  * A run whose packed chunks hold fewer raw bytes gets no Bloom chunk. Its header and index entry would add much to so
- * small a run, which takes little longer to unpack than to find.
+ * small a run, and a reader would save little time by skipping its chunks.
  */
 const RUN_RAW_BYTES_MIN: number = 16 * KIB;
 
@@ -90,7 +90,8 @@ export class RunBlooms {
 
   /**
    * Takes the filters of the copied chunks out of a Bloom chunk of their old run. It leaves those of chunks that were
-   * dropped or built again, because they still have the bits of removed records.
+   * dropped or built again, because those chunks no longer exist, and their filters may have the bits of removed
+   * records.
    */
   carry(chunk: StoredChunk): void {
     visitBlooms(chunk, (firstOffset, bloom) => {

@@ -196,7 +196,8 @@ export class SegmentWriter {
   /**
    * Copies a chunk of another segment, which the caller has verified. If the chunk is relative and `base` is given, the
    * writer adds `base` to the offsets in the header, so that the copy is no longer relative. The body is never changed.
-   * A packed chunk gets `bloom` as its Bloom filter, or else the one that a later `carryBlooms` brings.
+   * Unless the open run is relative, a packed chunk gets `bloom` as its Bloom filter, or else the one that a later
+   * `carryBlooms` brings, if any.
    */
   async addStoredChunk({ bytes, contentChecksum }: StoredContent, base?: number, bloom?: Uint8Array): Promise<void> {
     const run = this.#take();
@@ -225,7 +226,10 @@ export class SegmentWriter {
     this.#done();
   }
 
-  /** Takes over, from a verified Bloom chunk of another segment, the filters of the chunks that were copied from it. */
+  /**
+   * Takes over, from a verified Bloom chunk of another segment, the filters of the chunks that were copied from that
+   * segment into the open run.
+   */
   async carryBlooms(chunk: StoredChunk): Promise<void> {
     const run = this.#take();
     this.#blooms.carry(chunk);
@@ -233,7 +237,10 @@ export class SegmentWriter {
     this.#done();
   }
 
-  /** Whether `writeBlooms` would write anything. It leaves out the filters of a very small run. */
+  /**
+   * Whether `writeBlooms` would write anything. It would not if the run is too small to be worth a Bloom chunk, even if
+   * filters have been collected.
+   */
   get hasBlooms(): boolean {
     return this.#blooms.isDue;
   }
