@@ -49,7 +49,8 @@ export interface Selection {
   /**
    * The chunks that keep a tombstone of an earlier key compaction. The map goes from the ordinal of a chunk's first
    * record to the commit time of its object. A tombstone expires a set time after that commit, but the output will get
-   * a new commit time. So the old one must be written into the tombstone's frame, as the frame's *date*.
+   * a new commit time. So the old one must be written into the tombstone's frame, as the frame's *date*. If the frame
+   * already has an older date, that one stays, and the tombstone's age counts from it.
    */
   readonly datedChunks: ReadonlyMap<number, number>;
   /** Returns the ordinal of the parent's first record. */
