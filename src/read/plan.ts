@@ -308,10 +308,10 @@ export class ChunkIndex {
 
   /**
    * Whether the chunk must be read: it may hold records in the filter's times and is not `excluded`, or it reaches the
-   * time at which the read starts (`filter.sought`). A Bloom chunk is never needed here. Unless its exact bounds are
-   * known, they are estimated. The footer has the run's latest timestamp up to each chunk, which is the upper bound. It
-   * also has the run's *lateness*: how much earlier than a record of an earlier chunk any record can be. The latest
-   * timestamp before this chunk, less that delay, is the lower bound.
+   * time at which the read starts (`filter.sought`). A Bloom chunk is never needed here. Unless a chunk's exact time
+   * bounds are known, they are estimated. The footer has the run's latest timestamp up to each chunk, which is the
+   * upper bound. It also has the run's *lateness*: how much earlier than a record of an earlier chunk any record can
+   * be. The latest timestamp before this chunk, less that delay, is the lower bound.
    *
    * Storing both bounds of each chunk in the footer would skip more chunks of runs that are out of time order, but
    * needs a new format of segments. Ending the scan at the first chunk that is later than the filter's times would be
