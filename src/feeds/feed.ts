@@ -101,7 +101,10 @@ export class Feed {
     return new RecordIterator<FeedRecord>(this.#iterate(options), options.signal);
   }
 
-  /** Reads as `read` does, in batches of the records at hand. A batch is never empty. */
+  /**
+   * Reads as `read` does, in batches. A batch is never empty and does not wait for more records. Its size is limited,
+   * to 2,048 records and to fewer if they are large, so the records that already exist may take many batches.
+   */
   readBatches(options: FeedReadOptions = {}): AsyncGenerator<FeedBatch, undefined> {
     return new FeedBatches(this.#iterate(options));
   }
@@ -113,10 +116,15 @@ export class Feed {
   }
 
   /**
-   * @internal As `readBatches`, for the HTTP server and the function `consume`. `consumer` is the name by which the
-   * store's `overtaken` events refer to this reader, if `from` has no reference. Such a read emits these events only
-   * with `skipped` or `onTrimmed: 'error'`. `hooks` tell the place of a filtered read, and let the server continue a
-   * read of an earlier request.
+   * @internal As `readBatches`, for the HTTP server and the function `consume`.
+   *
+   * A read from a reference emits the store's event `overtaken` for the records that it skips as missed, and names that
+   * reference. Any other read emits it only if it has both `consumer`, which the event then names, and `skipped` or
+   * `onTrimmed: 'error'`. A loss that fails the read emits no event.
+   *
+   * `hooks.looked` is called with the position up to which a filtered read has looked, and ends the read by returning
+   * true. `hooks.reading` remembers, across an HTTP client's requests, which records were lost before the client began
+   * at the oldest record, so that later requests do not report them as missed.
    */
   readBatchesFor(
     consumer: string | undefined,
@@ -171,7 +179,8 @@ export class Feed {
 
   /**
    * All consumers by reference, each with its position as `offset`. `lag` counts the positions from the consumer's next
-   * record to the end of the feed, and is 0 when it has nothing left to read.
+   * record to the end of the feed, and is 0 when it has nothing left to read. For a consumer of `millrace/consume`, it
+   * also counts the waiting records, and leaves out those that were finished out of order.
    */
   async offsets(): Promise<ConsumerOffset[]> {
     refuseOptions('offsets', arguments[0]);

@@ -58,7 +58,7 @@ export class JsonFeed<T> {
     return readJson(READER, options, (plain) => this.#feed.read(plain), parsedOfFeed<T>);
   }
 
-  /** Reads as `read` does, in batches of the records at hand. */
+  /** Reads as `read` does, in batches of a limited size, like `Feed.readBatches`. */
   readBatches(options?: JsonFeedReadOptions): AsyncGenerator<FeedBatch<JsonFeedRecord<T>>, undefined> {
     return readJsonBatches(
       READER,

@@ -38,7 +38,8 @@ export interface FeedReadOptions extends FilterOptions {
   readonly limit?: number;
   /**
    * Wait for new records at the end instead of stopping, and for an object store or database that cannot be reached
-   * instead of failing. Default false.
+   * instead of failing. A read from `next` still fails in such an outage while it looks up where to start, because it
+   * would otherwise skip the records committed during the wait. Default false.
    */
   readonly follow?: boolean;
   /**
@@ -53,14 +54,17 @@ export interface FeedReadOptions extends FilterOptions {
   /**
    * When retention, a trim or the deletion of its stream has removed the next record: `skip` (default) goes on; `error`
    * ends the reading with `ERR_MILLRACE_OFFSET_OUT_OF_RANGE`. A reading that starts neither at a given nor at a stored
-   * position never fails in this way before it has returned a record, or has passed one and caught up. A read from a
-   * reference with `key`, `where` or `contains` has no default: without this option or `skipped`, it throws
-   * `ERR_MILLRACE_INVALID_ARGUMENT`.
+   * position never fails in this way before it has returned a record or, with `follow` and a filter, has passed one and
+   * caught up. A read from a reference with `key`, `where` or `contains` has no default: without this option or
+   * `skipped`, it throws `ERR_MILLRACE_INVALID_ARGUMENT`.
    */
   readonly onTrimmed?: 'error' | 'skip';
   /**
    * Called with the positions [from, to) that were skipped because retention, a trim or a deletion had removed their
-   * records. The call comes before the next record is returned. What it throws ends the reading.
+   * records. The range reaches from the first such position to the last, and may include other positions that the read
+   * did not return. A read from a reference is also told of tombstones that key compaction dropped for their age. A
+   * read that begins at the oldest record is not told of what was removed before it began. The call comes before the
+   * next record is returned. What it throws ends the reading.
    */
   readonly skipped?: (from: number, to: number) => void;
 }

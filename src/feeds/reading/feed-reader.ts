@@ -43,8 +43,9 @@ export interface ReadFeed extends ToldFeed {
   /** Called as the reader moves. All positions below `nextPosition` are then known to exist. */
   reached(nextPosition: number): void;
   /**
-   * Told the place of a filtered read at its start, and after each window unless the read has reached its `limit` or
-   * was stopped there. The caller's `skipped` has by then had the gaps before the place.
+   * Called with the *place* of a filtered read, which is the position up to which it has looked: at its start, and
+   * after each window unless the read has reached its `limit` or was stopped there. The caller's `skipped` has by then
+   * been told of the missed records before the place. If it returns true, the read ends there.
    */
   readonly looked?: PlaceWatch['looked'] | undefined;
 }

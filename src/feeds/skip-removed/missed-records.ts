@@ -1,6 +1,7 @@
 /**
  * Tells a reader of a feed which records it has missed, through its `skipped` callback, the `overtaken` event or an
- * error. All lost positions between two delivered records are reported as one range, which this file calls a gap.
+ * error. The lost positions between two delivered records are reported as one range, which this file calls a gap. A gap
+ * ends early when the reader reaches the feed's end or `to`, or when a filtered read tells how far it has looked.
  */
 import { sideBySide } from '../../base/side-by-side.ts';
 import { markStart, readExpiries } from '../../coordinator/expiry-markers.ts';
@@ -18,7 +19,7 @@ const WINDOW_EVENTS_MAX = 100;
 
 export interface ToldFeed extends KnownFeed {
   readonly name: string;
-  /** The consumer to name in events, if the read starts at a position rather than from a reference. */
+  /** The consumer to name in events, if the read does not start from a reference. */
   readonly consumer?: string | undefined;
 }
 
@@ -169,7 +170,10 @@ export class MissedRecords {
     this.announce();
   }
 
-  /** Reports the open gap, if there is one, and closes it. */
+  /**
+   * Reports the open gap, if there is one, and closes it. If the gap fails a read with `onTrimmed: 'error'`, this
+   * throws instead, with no event and no call of `skipped`.
+   */
   report(): void {
     if (this.#to === 0) return;
     const from = this.#from;

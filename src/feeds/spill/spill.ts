@@ -11,8 +11,8 @@
  * and any read can use what an earlier one has stored, such as the read for a client's previous HTTP request. It may
  * drop everything at any time, and readers then fetch from the objects again.
  *
- * The spill's file takes the fetched records and 24 bytes for each. Memory takes 2 bytes for each offset and 128 for
- * each span.
+ * The spill's file takes the blocks, and the records of the rows with 24 more bytes for each. Memory takes 2 bytes for
+ * each offset and about 128 for each span.
  */
 import { onAbort } from '../../base/abort-listeners.ts';
 import { messageOf } from '../../base/any-error.ts';
