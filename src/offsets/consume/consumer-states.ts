@@ -151,7 +151,7 @@ export class ConsumerStates implements ConsumerTies {
       const { offset, lag } = all.get(reference) ?? { offset: summary.offset, lag: await wholeLag() };
       // Predict what the consumer will do at its next start. If its offset was moved back, it drops the waiting records
       // after that offset. If the offset was moved forward, at least past the last record that it has finished, it
-      // drops all of them.
+      // drops all of them. The summary lacks their offsets, so after a move back `waiting` is only an upper bound.
       const isForward = offset > summary.offset && offset >= (summary.finished?.end ?? 0);
       const waiting = isForward ? 0 : Math.min(summary.waiting, offset + 1);
       const isRewound = offset === summary.offset && moved.has(`${prefixOf(sourceId, reference)}copies`);
@@ -175,8 +175,9 @@ export class ConsumerStates implements ConsumerTies {
   }
 
   /**
-   * Counts the records after the summary's offset that the consumer has yet to finish. A consumer finishes records out
-   * of order, so this can be less than `lag`, which counts every record after the stored `offset`.
+   * Estimates the records after the summary's offset that the consumer has yet to finish. A consumer finishes records
+   * out of order, so this can be less than `lag`, which counts every record after the stored `offset`. It can be more
+   * if `offset` lies beyond the summary's offset, because unfinished records may then lie between the two.
    */
   async #unfinished(
     sourceId: number,

@@ -92,7 +92,7 @@ export class LagGauge {
     await this.#surveying;
   }
 
-  /** When the last complete survey began. */
+  /** When the last survey began that either collected all lags or found by the revision that none had changed. */
   get surveyedAt(): number | undefined {
     return this.#surveyedAt;
   }
