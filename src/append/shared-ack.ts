@@ -24,13 +24,15 @@ interface Answer {
 export class SharedAck {
   /**
    * Resolves with the number to add to a lane offset to get the stored offset, or with `DUPLICATE` if another process
-   * has already stored the first record. Answers pass through this promise so that they take as many microtasks as
-   * those of a publisher's other calls, and so arrive in call order.
+   * has already stored the first record. That is `NaN`, so subtracting an offset leaves it unchanged. Answers pass
+   * through this promise so that they take as many microtasks as those of a publisher's other calls, and so arrive in
+   * call order.
    */
   readonly shift: Promise<number>;
   /**
-   * The lane offset of the first record. `splits` lists the records at which the stored offsets jump, by indexes that
-   * count from that record.
+   * The lane offset of the first record. In a diskless store, the first records may be duplicates while the rest are
+   * stored. `splits` then gives the index, counted from the first record, and the stored offset at which the rest
+   * begin.
    */
   readonly firstOffset: number;
   readonly splits: readonly GroupSplit[];

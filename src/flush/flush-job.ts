@@ -70,7 +70,10 @@ export interface FlushJob {
 export interface FlushedRun extends SegmentRun {
   /** Whether the run begins with a tracking snapshot. */
   readonly trackingSnapshot: boolean;
-  /** The offset of the run's first record in the ring's frames. In a relative run, it differs from `firstOffset`. */
+  /**
+   * The offset at which the run starts in the ring's frames, whereas a relative run's `firstOffset` is 0. A run that is
+   * written again keeps this start, even if its first records are left out.
+   */
   readonly localOffset: number;
 }
 

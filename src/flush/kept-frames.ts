@@ -1,7 +1,7 @@
 /**
- * After the coordinator has refused some runs of a diskless store, their records are flushed again, except duplicates
- * and others that are refused for good. These pure functions copy the frames of the records that are kept, and renumber
- * their offsets to close the gaps.
+ * After the coordinator has refused some runs of a diskless store, their records are flushed again. Left out are
+ * duplicates, and the records of a publisher whose ids conflict with another process. These pure functions copy the
+ * frames of the records that are kept, and renumber their offsets to close the gaps.
  */
 import { assert } from '../base/assert.ts';
 import { alignUp, viewOf, writeUint64 } from '../base/bytes.ts';

@@ -33,7 +33,7 @@
  * - The reader shows all of an atomic batch or none of it. It shows only what no crash can take back, unless it is not
  *   allowed to sync the files.
  * - A slot's copy is kept until the manifest has its flush, even if the writer has reused the file.
- * - Once three passes in a row could not follow a lane to its end, reads fail rather than return a part of a stream.
+ * - Once the same fault has stopped a lane in three passes in a row, reads fail rather than return a part of a stream.
  * - A reader whose directory was replaced never follows it again.
  *
  * Backups and `verify`, which checks a store for corruption, read a running writer's WAL with the same code, `LiveLane`

@@ -13,6 +13,7 @@ import { lru } from '../base/lru.ts';
 /**
  * A full cache admits only one in this many of the uncached chunks that are read again, because caching a chunk takes
  * as much time as several uncached reads. The price is that it adapts more slowly when other chunks become popular.
+ * A chunk whose uncached read is still in progress is always admitted.
  */
 const ADMITTED_EVERY = 16;
 

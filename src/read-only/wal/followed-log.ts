@@ -28,8 +28,9 @@ import { walFailure } from './wal-failure.ts';
 
 /**
  * A race with the writer cannot stop this many passes in a row for the same reason. The first pass may read a slot
- * before the writer fills it. The second finds the block that the first was too early for, unless the writer has reused
- * the slot by then. In that case the slot was flushed, and the third pass finds the flush in the manifest.
+ * before the writer adds a block to it, and then find a later block in another slot, so that the earlier one seems to
+ * be missing. The second pass finds that block, unless the writer has reused the slot by then. In that case the slot
+ * was flushed, and the third pass finds the flush in the manifest.
  */
 const PASSES_TO_FAIL = 3;
 
