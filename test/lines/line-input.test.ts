@@ -527,3 +527,24 @@ suite('rejects', () => {
     }
   });
 });
+
+test('among JSON lines, the first that is blank or no JSON gets a warning, and all are stored', async () => {
+  for (const [input, what] of [
+    ['{"n":1}\n{"n":2}\n{"n":3}\n\n\n{"n":4}\n', '4 is blank'],
+    ['\n{"n":1}\n', '1 is blank'],
+    ['[1]\r\n[2]\r\n \r\n', '3 is blank'],
+    ['{"n":1}\nError: oops\n', '2 is not valid JSON'],
+    ['{"n":1}\n\xef\xbb\xbf{"n":2}\n', '2 is not valid JSON'],
+    ['{"n":1}\n{"n":{"m":2}', '2 is not valid JSON'],
+  ] as const) {
+    for (const options of [{}, { headers: [['h', null]] }] satisfies Partial<LineInputOptions>[]) {
+      const { values, warnings } = await read(input, options);
+      assert.deepEqual(values, input.replace(/\n$/, '').split('\n'));
+      assert.match(warnings.join('\n'), new RegExp(`^line ${what}, .*$`));
+    }
+    assert.deepEqual((await read(input, { raw: true })).warnings, []);
+  }
+  for (const input of ['text\n\nmore\n', '[a] b [c]\n\nd\n', '{"n":1}\r\n null\n "a"\n {} ']) {
+    assert.deepEqual((await read(input)).warnings, []);
+  }
+});

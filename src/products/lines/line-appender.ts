@@ -5,6 +5,7 @@ import { ValueRanges, StagedRecords } from '../../internal.ts';
 import { MIB } from '../../limits/limits.ts';
 import type { BoundedAppender } from './bounded-appender.ts';
 import type { FormGate } from './form-gate.ts';
+import type { JsonLinesWatch } from './json-doubts.ts';
 import { LineSplitter, type LongLine } from './line-splitter.ts';
 import { LineLedger } from './line-ledger.ts';
 import { refuse } from '../../text/json-line.ts';
@@ -60,6 +61,8 @@ export interface LineOptions {
   readonly check?: ((lines: ValueRanges) => readonly [number, string][]) | undefined;
   /** As for the `LineSplitter`. */
   readonly jsonAdvice?: string | undefined;
+  /** Sees the lines that are stored. */
+  readonly jsonWatch?: JsonLinesWatch | undefined;
   /** Default: no line is skipped, and the first that is rejected ends the input. */
   readonly ledger?: LineLedger | undefined;
   /** Needs a reader. Default: each line is a row. */
@@ -73,6 +76,7 @@ export class LineAppender {
   readonly #gate: FormGate | undefined;
   readonly #check: LineOptions['check'];
   readonly #maxLineBytes: number;
+  readonly #jsonWatch: JsonLinesWatch | undefined;
   readonly #ledger: LineLedger;
   readonly #table: Table | undefined;
   readonly #kernel: KernelReader | undefined;
@@ -90,6 +94,7 @@ export class LineAppender {
     this.#gate = options.gate;
     this.#check = options.check;
     this.#maxLineBytes = maxLineBytes;
+    this.#jsonWatch = options.jsonWatch;
     this.#ledger = options.ledger ?? new LineLedger();
     this.#table = options.table;
     this.#kernel = options.kernel;
@@ -112,6 +117,7 @@ export class LineAppender {
 
   /** Appends the last line, when no newline ended it. */
   async end(): Promise<void> {
+    this.#jsonWatch?.noteEnd();
     for (const lines of this.#splitter.end()) await this.#pass(lines);
     for (const lines of this.#gate?.settle() ?? []) await this.#append(lines);
     if (this.#table !== undefined) await this.#appendSteps(this.#stageRows(this.#table.end()));
@@ -167,6 +173,7 @@ export class LineAppender {
     this.#ledger.take(first, lines.length);
     this.#ledger.reach(next);
     this.#appender.append(lines);
+    this.#jsonWatch?.see(lines, first);
     return this.#appender.room();
   }
 
@@ -204,6 +211,7 @@ export class LineAppender {
       index = unsureEnd;
       if (this.#isFull) yield;
     }
+    this.#jsonWatch?.see(lines, first);
   }
 
   get #isFull(): boolean {

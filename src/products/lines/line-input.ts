@@ -17,6 +17,7 @@ import { JsonSplitter } from '../../text/json-splitter.ts';
 import { afterSpace, OPEN_BRACE, OPEN_BRACKET } from '../../text/json-scanner.ts';
 import { isMillraceError, MillraceError } from '../../errors/millrace-error.ts';
 import { gluedLines } from './glued-lines.ts';
+import { JsonLinesWatch } from './json-doubts.ts';
 import { LineAppender, type LineOptions } from './line-appender.ts';
 import { KernelReader } from '../../text/kernel-reader.ts';
 import { type LastId, type LineReader, lineReader, parsesLines, type ReaderOptions } from '../../text/line-reader.ts';
@@ -100,6 +101,7 @@ function lineSink(memory: LineMemory, appender: BoundedAppender, options: LineIn
     // A client may split its lines into requests anywhere, so under a named format all lines are checked alike.
     check: raw || isParsed || isFormatAssumed ? undefined : (given) => gluedLines(given, names),
     jsonAdvice: mayBeJson ? generalAdvice(names) : undefined,
+    jsonWatch: raw || isParsed ? undefined : new JsonLinesWatch(warn),
   });
   const crLines = raw
     ? undefined
