@@ -10,11 +10,16 @@ const STREAM = '/v1/streams/s';
 const MATCH_ANY = { 'if-match': '*' };
 const MATCH_NONE = { 'if-none-match': '*' };
 const PARAMETERS: Readonly<Record<string, string>> = { stream: 's', feed: 'f', offset: '0', file: 'app.js' };
+const QUERIES: Readonly<Record<string, string>> = {
+  appendLines: '?prefix=&streamField=value',
+  searchRecords: '?prefix=s',
+};
 const BODIES: Readonly<Record<string, Ask>> = {
   putStream: { json: { compression: 'none' } },
   patchStream: { json: { cleanup: 'compact' } },
   trimStream: { json: { before: 1 } },
   appendRecords: { lines: [{ value: 'c' }] },
+  appendLines: { lines: [{ value: 's' }] },
   commitBatch: { json: { appends: [{ stream: 's', records: [{ value: 'c' }] }] } },
   patchConsumers: { json: { delete: ['billing'] } },
   putConsumer: { json: { offset: 1 } },
@@ -33,7 +38,7 @@ async function withStream(t: TestContext): Promise<ServedStore> {
 
 async function statusOf(client: ServedStore, route: (typeof ROUTES)[number], headers: Ask['headers']): Promise<number> {
   const path = route.path.replaceAll(/\{(\w+)\}/g, (_, name: string) => PARAMETERS[name] ?? 'billing');
-  const query = route.operation.startsWith('follow') ? '?from=0&limit=1' : '';
+  const query = route.operation.startsWith('follow') ? '?from=0&limit=1' : (QUERIES[route.operation] ?? '');
   return (await client.ask(route.method, path + query, { ...BODIES[route.operation], headers: { ...headers } })).status;
 }
 

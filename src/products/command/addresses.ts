@@ -20,7 +20,7 @@ export function parseDirectory(given: string): string {
   // An error of the argument would repeat it, and a URL may hold a password.
   if (/^https?:/i.test(text)) {
     throw usageError(
-      'a directory path is required, not a URL: only ingest, batch, read, export, ls, info, offsets, feeds, ' +
+      'a directory path is required, not a URL: only ingest, batch, read, tail, export, ls, info, offsets, feeds, ' +
         'configure, trim, delete and load take the URL of a server',
     );
   }
