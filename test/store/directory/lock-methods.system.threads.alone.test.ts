@@ -95,7 +95,7 @@ for (const lock of [lockByFlock, lockBySocket]) {
     renameSync(dir, `${dir}.moved`);
     mkdirSync(dir);
     const current = await lock(dir);
-    await moved?.release('uncreated');
+    await moved?.release('unborn');
     assert.ok(current?.fence.holdsLock);
     await current.release();
   });

@@ -64,7 +64,7 @@ test('a writer that slept through a whole successor is fenced, and leaves the ne
   await (await lockStore(dir)).release();
   const third = await lockStore(dir);
   assert.throws(() => first.fence.check(), fenced);
-  await first.release('uncreated');
+  await first.release('unborn');
   third.fence.check();
   await third.release();
 });
