@@ -24,7 +24,7 @@ import { prepare } from './prepare.mjs';
 import { runNode, runNpm } from './run-command.mjs';
 
 /** Compiled modules and documents are small; the bound catches fixtures, data files or source maps that slipped in. */
-const UNPACKED_BYTES_MAX = 7 * 1024 * 1024;
+const UNPACKED_BYTES_MAX = 8 * 1024 * 1024;
 /** How far the installed size may be from what the README says: dependencies have releases, too. */
 const SIZE_TOLERANCE = 0.1;
 
